@@ -6,20 +6,21 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{PoolFault, WorkloadState};
+use mcdns_engine::WorkloadState;
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId, Timestamp,
     check::Severity,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
-    health::Participation,
+    health::ClusterPhase,
+    traffic::{PoolState, Wording},
     units::clock_time,
 };
-use mcdns_runtime::internal::{Audience, ProblemList, TOGETHER_MILLIS};
+use mcdns_runtime::internal::{Audience, Problem, ProblemList, TOGETHER_MILLIS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    monitor::health::{self, ClusterHealth, Health, TrackedPool, TrackedRecord},
+    monitor::health::{ClusterHealth, Health, TrackedPool, TrackedRecord},
     text::{place, verb},
     unpublished::Unpublished,
 };
@@ -171,7 +172,7 @@ pub(crate) fn all(
     let namespace = audience.namespace();
     let mut impacts = of_clusters(health, unpublished, namespace, now);
     if *audience != Audience::Installation {
-        impacts.extend(of_workloads(health, unpublished, &severities(problems), namespace, now));
+        impacts.extend(of_workloads(health, unpublished, &worst_problems(problems), namespace, now));
     }
     impacts
 }
@@ -184,9 +185,7 @@ pub(crate) fn of_clusters(
     now: Timestamp,
 ) -> Vec<Impact> {
     let mut by_place = SortedMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
-    for (name, cluster) in
-        health.clusters.iter().filter(|(_, cluster)| cluster.participation != Participation::Cordoned)
-    {
+    for (name, cluster) in health.clusters.iter().filter(|(_, cluster)| cluster.phase != ClusterPhase::Cordoned) {
         if let Some(since) = cluster.unready_since {
             by_place.entry(cluster.region.as_deref().unwrap_or(name)).or_default().push((since, name));
         }
@@ -202,7 +201,7 @@ pub(crate) fn of_clusters(
         return Vec::new();
     }
     for (key, record) in affected_records(health, namespace) {
-        for (pool, _) in record.failing_pools().filter(|(_, fault)| *fault == PoolFault::ClusterLost) {
+        for (pool, _) in record.failing_pools().filter(|(_, fault)| fault.is_cluster_outage()) {
             if let Some(index) = outage_of.get(&pool.health.name) {
                 outages[*index].add(key, record, Some(pool), unpublished);
             }
@@ -212,38 +211,48 @@ pub(crate) fn of_clusters(
     sorted(outages.into_iter().map(|outage| outage.of_clusters(health, now)).collect())
 }
 
+/// What the workloads of one outage have in common.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fault<'a> {
+    OfPools(Wording),
+    /// The message of a record that is down although none of its pools has a fault.
+    OfRecord(&'a str),
+}
+
 /// Returns the failures of workloads in ready clusters, grouped by their fault and their start.
 fn of_workloads(
     health: &Health,
     unpublished: &Unpublished,
-    severities: &HashMap<RecordId, Severity>,
+    problems: &HashMap<RecordId, &Problem>,
     namespace: Option<&str>,
     now: Timestamp,
 ) -> Vec<Impact> {
-    let mut by_fault = SortedMap::<&str, Vec<_>>::new();
+    let mut by_fault = SortedMap::<Fault<'_>, Vec<_>>::new();
     for (key, record) in affected_records(health, namespace) {
         // If the settings accept a record's warning, its severity is `Info`, and it is not reported as an outage.
-        let severity = severities.get(key).copied().unwrap_or(Severity::Warning);
+        let problem = problems.get(key);
+        let severity = problem.map_or(Severity::Warning, |problem| problem.severity);
         if severity == Severity::Info {
             continue;
         }
-        let is_outage = |fault: PoolFault| match fault {
+        let is_outage = |fault: PoolState| match fault {
             // The outage of the cluster counts these pools.
-            PoolFault::ClusterLost => false,
+            fault if fault.is_cluster_outage() => false,
             // Moving traffic is the purpose of a cordon.
-            PoolFault::Cordoned => record.state == WorkloadState::Down,
+            PoolState::Cordoned => record.state == WorkloadState::Down,
             // A pin keeps this pool out on purpose, so the pinned pool is the one to repair.
-            PoolFault::AwaitsFailback => record.state != WorkloadState::Down || record.failing_pools().count() == 1,
+            PoolState::AwaitsFailback => record.state != WorkloadState::Down || record.failing_pools().count() == 1,
             _ => true,
         };
         for (pool, fault) in record.failing_pools().filter(|(_, fault)| is_outage(*fault)) {
             by_fault
-                .entry(health::describe(fault))
+                .entry(Fault::OfPools(fault.brief()))
                 .or_default()
                 .push((pool.since, (key, record, severity, Some(pool))));
         }
         if record.state == WorkloadState::Down && record.failing_pools().next().is_none() {
-            by_fault.entry("no cluster is available").or_default().push((record.since, (key, record, severity, None)));
+            let message = problem.map_or("no cluster has a usable target", |problem| &problem.message);
+            by_fault.entry(Fault::OfRecord(message)).or_default().push((record.since, (key, record, severity, None)));
         }
     }
     let mut impacts = Vec::new();
@@ -257,9 +266,14 @@ fn of_workloads(
                     outage.severity = outage.severity.min(severity);
                 }
             }
-            let place = place(&outage.clusters, health.region_of(&outage.clusters).as_deref());
-            let place = if outage.clusters.is_empty() { place } else { format!(" in {place}") };
-            impacts.push(outage.into_impact(format!("{fault}{place} since {}", clock_time(since, now))));
+            let what = match fault {
+                Fault::OfPools(wording) => {
+                    let place = place(&outage.clusters, health.region_of(&outage.clusters).as_deref());
+                    wording.about_all(&place, outage.clusters.len())
+                }
+                Fault::OfRecord(message) => message.to_owned(),
+            };
+            impacts.push(outage.into_impact(format!("{what} since {}", clock_time(since, now))));
         }
     }
     sorted(impacts)
@@ -275,13 +289,15 @@ fn affected_records<'a>(
     })
 }
 
-/// Returns the worst severity among the problems about the health of each record.
-fn severities(problems: &ProblemList) -> HashMap<RecordId, Severity> {
+/// Returns the most severe problem about the health of each record.
+fn worst_problems(problems: &ProblemList) -> HashMap<RecordId, &Problem> {
     let mut worst = HashMap::new();
     for problem in problems.iter().filter(|problem| problem.is_about_health()) {
         if let Some(record) = problem.subject.as_ref().and_then(ObjectRef::record) {
-            let severity = worst.entry(record).or_insert(problem.severity);
-            *severity = problem.severity.min(*severity);
+            let known = worst.entry(record).or_insert(problem);
+            if problem.severity < known.severity {
+                *known = problem;
+            }
         }
     }
     worst
@@ -329,8 +345,7 @@ impl Outage {
 
     /// Describes unready clusters. Several that make up a whole region are named by that region.
     fn of_clusters(mut self, health: &Health, now: Timestamp) -> Impact {
-        let is_withdrawn =
-            |name| health.clusters.get(name).is_some_and(|one| one.participation == Participation::Withdrawn);
+        let is_withdrawn = |name| health.clusters.get(name).is_some_and(|one| one.phase.is_withdrawn());
         let is_down = self.clusters.iter().any(is_withdrawn);
         if is_down || self.workloads.values().any(|effect| *effect == Effect::Down) {
             self.severity = Severity::Error;

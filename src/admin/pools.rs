@@ -7,7 +7,7 @@ use mcdns_engine::{CheckState, ClusterState};
 use mcdns_model::{
     Timestamp,
     collections::CollectBTree as _,
-    health::{Health, Participation},
+    health::{ClusterPhase, Health},
 };
 use mcdns_runtime::{State, now};
 use serde::{Deserialize, Serialize};
@@ -95,6 +95,18 @@ pub struct MemberCheck {
     pub keeps_targets: bool,
 }
 
+impl ClusterStatus {
+    /// The released statuses have no cases for the check of a member.
+    fn of(phase: ClusterPhase) -> Self {
+        match phase {
+            ClusterPhase::Ready => Self::Ready,
+            ClusterPhase::InGrace { .. } | ClusterPhase::KeptByCheck { .. } => Self::InGrace,
+            ClusterPhase::GraceOver | ClusterPhase::CheckFailed | ClusterPhase::Returning { .. } => Self::Down,
+            ClusterPhase::Cordoned => Self::Cordoned,
+        }
+    }
+}
+
 impl MemberCheck {
     fn of(cluster: &ClusterState) -> Option<Self> {
         let check = cluster.check.as_ref()?;
@@ -102,7 +114,7 @@ impl MemberCheck {
             url: check.url.to_string(),
             state: check.state.as_str().to_owned(),
             reason: (!check.reason.is_empty()).then(|| check.reason.clone()),
-            keeps_targets: cluster.is_kept_by_check(),
+            keeps_targets: matches!(cluster.phase, ClusterPhase::KeptByCheck { .. }),
         })
     }
 
@@ -226,12 +238,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
         let condition = cluster.fact().ready.as_ref().or(cluster.fact().offline.as_ref());
         ClusterSummary {
             name: name.to_owned(),
-            status: match cluster.participation {
-                Participation::Cordoned => ClusterStatus::Cordoned,
-                Participation::Withdrawn => ClusterStatus::Down,
-                Participation::InGrace { .. } => ClusterStatus::InGrace,
-                Participation::Counted => ClusterStatus::Ready,
-            },
+            status: ClusterStatus::of(cluster.phase),
             health: match cluster.health {
                 Health::Ready => "Ready",
                 Health::NotReady => "NotReady",

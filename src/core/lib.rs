@@ -90,9 +90,10 @@ pub mod dns {
 /// The readiness of member clusters, and whether each takes part in answers.
 pub mod health {
     /// The former name of [`Participation`], kept for compatibility.
-    pub use mcdns_model::health::Participation as Standing;
-    pub use mcdns_model::health::{
-        Health, Monitor, Participation, ProbeOutcome, Thresholds, Verdict, VerdictCondition,
+    pub use mcdns_model::compat::Participation as Standing;
+    pub use mcdns_model::{
+        compat::Participation,
+        health::{Health, Monitor, ProbeOutcome, Thresholds, Verdict, VerdictCondition},
     };
 }
 
@@ -157,8 +158,8 @@ pub mod redact {
 /// Which targets of which clusters a record uses.
 pub mod steering {
     pub use mcdns_model::{
-        compat::{Candidate, Chosen, Contribution, Offer, choose},
-        steering::{Choice, Target, TargetProblem},
+        compat::{Candidate, Choice, Chosen, Contribution, Offer, choose},
+        steering::{Target, TargetProblem},
     };
 }
 

@@ -57,8 +57,6 @@ pub use inspect::{
 };
 #[doc(hidden)]
 pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
-#[doc(hidden)]
-pub use layer::PoolFault;
 pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{

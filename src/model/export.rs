@@ -29,6 +29,8 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     pub cluster: ClusterName,
     /// Addresses and host names.
     pub addresses: A,
+    /// What it means if `addresses` is empty.
+    pub without_address: MissingAddress,
     /// `None` if its endpoints are not counted.
     pub endpoints: Option<EndpointCount>,
     /// Whether the addresses are used although no counted endpoint is ready.
@@ -50,6 +52,20 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     pub forwarding: Option<Arc<Forwarding>>,
     /// The views that it is confined to; `None` for all.
     pub views: Option<ViewNames>,
+}
+
+/// Why an export may have no address. Sites send it to each other in this form.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum MissingAddress {
+    /// A controller has not written the address of its load balancer yet.
+    #[default]
+    Pending,
+    /// The type of its Service gives it no address outside the cluster.
+    NotExposed,
+    /// It has no load balancer to wait for. For example, its addresses are those of its ready Pods.
+    #[serde(other)]
+    Other,
 }
 
 /// How a route or an Ingress forwards the requests for one host.
@@ -188,11 +204,12 @@ impl std::iter::Sum for EndpointCount {
 impl Export {
     /// Returns a copy that borrows the addresses.
     pub fn borrowed(&self) -> Export<&[LoadBalancerItem]> {
-        let Self { source, endpoints, allows_unready, is_placed, ttl, field, weight, .. } = *self;
+        let Self { source, without_address, endpoints, allows_unready, is_placed, ttl, field, weight, .. } = *self;
         Export {
             source,
             cluster: self.cluster.clone(),
             addresses: &self.addresses[..],
+            without_address,
             endpoints,
             allows_unready,
             is_placed,
@@ -243,6 +260,7 @@ impl<A> Export<A> {
             source,
             cluster,
             addresses,
+            without_address: MissingAddress::Pending,
             endpoints: None,
             allows_unready: false,
             is_placed: true,

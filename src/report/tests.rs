@@ -88,6 +88,7 @@ fn newer_kinds_are_outside_the_field_that_earlier_releases_read() {
 fn every_field_is_read_back() {
     let outside = Outside { region: Some("us".into()), availability_zone: Some("us1".into()) };
     let export = Export {
+        without_address: mcdns_model::export::MissingAddress::NotExposed,
         allows_unready: true,
         is_placed: false,
         ttl: 7,

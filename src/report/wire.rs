@@ -29,7 +29,7 @@ use mcdns_model::{
     check::shorten,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::SourceKind,
-    export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path, RecentLists},
+    export::{ClientPolicy, EndpointCount, Export, Forwarding, MissingAddress, Outside, Path, RecentLists},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     shared::Shared,
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
@@ -223,6 +223,9 @@ struct WireExport {
     /// In the compact form, an index into [`WireObject::lists`]. The export's own lists are then empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lists: Option<usize>,
+    /// Absent for [`MissingAddress::Pending`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    without_address: Option<MissingAddress>,
     /// The numbers of ready endpoints and of all endpoints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     endpoints: Option<(usize, usize)>,
@@ -672,6 +675,7 @@ impl WireExport {
             cluster: export.cluster.clone(),
             addresses: export.addresses.clone(),
             lists: None,
+            without_address: (export.without_address != MissingAddress::Pending).then_some(export.without_address),
             endpoints: export.endpoints.map(|count| (count.ready, count.total)),
             allows_unready: export.allows_unready,
             not_placed: !export.is_placed,
@@ -706,6 +710,7 @@ impl WireExport {
             source: SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?,
             cluster: self.cluster,
             addresses: self.addresses,
+            without_address: self.without_address.unwrap_or_default(),
             endpoints: self.endpoints.map(|(ready, total)| EndpointCount { ready, total }),
             allows_unready: self.allows_unready,
             is_placed: !self.not_placed,

@@ -107,7 +107,7 @@ fn stopping_a_backend_changes_the_pages_without_a_reload() {
             ("name", "/ui/name?name=hello.shop.galactic.svc.example.com&client=192.0.2.7", "connection refused"),
         ],
     );
-    browser.until_text(".steps", "Removes ohio-1: it fails its health check");
+    browser.until_text(".steps", "Removes ohio-1: the health check fails");
     browser.until_text(".timeline", "fails its health check");
     let shares =
         || browser.evaluate("[...document.querySelectorAll('[data-pool=ohio-1] .meter')].map(one => one.innerText)");

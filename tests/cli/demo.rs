@@ -33,7 +33,7 @@ fn stopping_a_backend_moves_the_answer_and_starting_it_moves_it_back() {
     fs::remove_file(marker).unwrap();
     until_answer("127.0.0.31", tokyo, "hello from tokyo-1\n");
     let explained = run(&["explain", "hello.example.com", "--admin", &demo.admin.to_string()]).expect_code(0).stdout;
-    for part in ["removed ohio-1: it fails its health check", "failing: connection refused", "tier 2 is active"] {
+    for part in ["removed ohio-1: the health check fails", "failing: connection refused", "tier 2 is active"] {
         assert!(explained.contains(part), "{part}\n{explained}");
     }
     until_page("/metrics", "mcdns_traffic_records{state=\"failed_over\"} 1\n");

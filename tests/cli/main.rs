@@ -24,6 +24,7 @@ mod member_checks;
 mod members;
 mod names;
 mod outage;
+mod outcomes;
 mod plans;
 mod pod_lifecycle;
 mod policies;

@@ -28,6 +28,7 @@ const PAGE: &str = "/ui/cluster?name=tokyo-1";
 #[derive(Clone, Copy)]
 enum Tokyo {
     Ready,
+    ReadyAgain,
     InGrace,
     PastGrace,
 }
@@ -63,7 +64,8 @@ impl Fixture {
 
     fn write(&self, state: Tokyo, check: Option<&str>) {
         let (status, age) = match state {
-            Tokyo::Ready => ("True", 0),
+            Tokyo::Ready => ("True", 7200),
+            Tokyo::ReadyAgain => ("True", 0),
             Tokyo::InGrace => ("False", 0),
             Tokyo::PastGrace => ("False", 7200),
         };
@@ -102,7 +104,7 @@ fn until_tokyo_is(program: &Program, status: &str, check: &str, answer: &[&str])
 }
 
 #[test]
-fn the_check_decides_only_while_the_member_is_not_ready() {
+fn the_check_decides_only_during_an_outage() {
     let fixture = Fixture::new();
     let url = Some(fixture.url.as_str());
     let program = fixture.start();
@@ -116,7 +118,12 @@ fn the_check_decides_only_while_the_member_is_not_ready() {
     fixture.write(Tokyo::InGrace, url);
     until_tokyo_is(&program, "Down", "failing", WITHOUT_TOKYO);
     until_prints(&program, "status", "tokyo-1 is down since");
-    until_page_has(&program, PAGE, "no grace period because its check fails");
+    until_page_has(&program, PAGE, "out of the answers because its check fails");
+
+    fixture.write(Tokyo::ReadyAgain, url);
+    let status = until_prints(&program, "status", "tokyo-1 is Ready again, but its check still fails");
+    assert!(status.contains("tokyo-1 is down since"), "{status}");
+    until_tokyo_is(&program, "Down", "failing", WITHOUT_TOKYO);
 
     fixture.write(Tokyo::PastGrace, url);
     fixture.answer_with(204);

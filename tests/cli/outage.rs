@@ -207,11 +207,7 @@ fn a_drain_hides_no_outage_and_a_cordon_is_named_as_a_cause() {
     let federation = scratch.copy_of(DEMO);
     let program = start(&federation, &scratch);
     ask(&program, "cordon ohio-1").expect_code(0);
-    until_prints(
-        &program,
-        "status",
-        "a cordon is in force in ohio-1 since 10:02:11 UTC: shop/checkout is down\n3 work",
-    );
+    until_prints(&program, "status", "ohio-1 is cordoned since 10:02:11 UTC: shop/checkout is down\n3 work");
     until_prints(&program, "history --cluster ohio-1", "2 workloads failed over from ohio-1\ta cordon is in force");
     ask(&program, "uncordon ohio-1").expect_code(0);
     until_prints(&program, "history", "2 workloads returned to ohio-1");
@@ -229,8 +225,8 @@ fn a_pending_load_balancer_is_named_and_is_not_counted_as_down() {
     let address = "    ingress:\n      - hostname: d4c3pay-4444.elb.us-east-2.amazonaws.test";
     edit(&federation.join("members/ohio-1/checkout.yaml"), address, "    ingress: []");
     let program = start(&federation, &scratch);
-    let status = until_prints(&program, "status", "no load balancer has an address yet");
+    let status = until_prints(&program, "status", "the load balancer has no address yet");
     assert!(status.contains("`kubectl describe service checkout -n shop` in ohio-1"), "{status}");
     assert!(status.starts_with("3 workloads: 0 down, 0 failed over or reduced, 2 healthy, 1 unknown"), "{status}");
-    until_prints(&program, "explain checkout.shop.galactic.svc.example.com", "its load balancer has no address yet");
+    until_prints(&program, "explain checkout.shop.galactic.svc.example.com", "the load balancer has no address yet");
 }

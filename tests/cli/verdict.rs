@@ -250,6 +250,7 @@ fn every_suggested_command_is_a_complete_command_line() {
             }
             let words = command.split_whitespace().map(|word| match word {
                 "ADDR" | "ADDR:PORT" => "127.0.0.1:53",
+                "URL" => "https://lb.example.net/",
                 _ if word != "SOA" && word.contains(|one: char| one == '{' || one.is_uppercase()) => "value",
                 _ => word,
             });

@@ -111,7 +111,7 @@ fn note_on_targets(cluster: &ClusterSummary) -> Option<&'static str> {
     match (cluster.status, &cluster.check) {
         (_, Some(check)) if check.keeps_targets => Some("It keeps its targets because its check passes."),
         (ClusterStatus::Down, Some(check)) if check.parsed_state() == CheckState::Failing => {
-            Some("It gets no grace period because its check fails.")
+            Some("It is out of the answers because its check fails.")
         }
         (ClusterStatus::InGrace, _) => Some("It keeps its targets until its grace period ends."),
         _ => None,

@@ -8,8 +8,8 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{ClusterCheck, ClusterState, PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health, health::Participation};
+use mcdns_engine::{ClusterCheck, ClusterState, PoolHealth, RecordHealth, WorkloadState};
+use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health::ClusterPhase, traffic::PoolState};
 use mcdns_runtime::{State, internal::Commit};
 
 use super::samples::SPAN_SECONDS;
@@ -28,8 +28,8 @@ pub(crate) struct Health {
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterHealth {
     pub(crate) region: Option<Arc<str>>,
-    pub(crate) participation: Participation,
-    /// `None` while it is ready.
+    pub(crate) phase: ClusterPhase,
+    /// `None` while it has no outage.
     pub(crate) unready_since: Option<Timestamp>,
     /// The reason in its Ready condition.
     pub(crate) reason: Option<Arc<str>>,
@@ -89,29 +89,11 @@ impl PoolRole {
     pub(crate) fn of(pool: &PoolHealth) -> Self {
         match pool.fault {
             _ if pool.is_cordoned_or_drained => Self::TakenOut,
-            Some(PoolFault::Recovering | PoolFault::AwaitsFailback) => Self::Standby,
+            Some(PoolState::FailbackDelayed | PoolState::AwaitsFailback) => Self::Standby,
             Some(_) => Self::Failing,
             None if pool.is_served => Self::Serving,
             None => Self::Standby,
         }
-    }
-}
-
-/// Describes a fault so that a place can follow, as in `health checks fail in ohio-1`.
-pub(crate) fn describe(fault: PoolFault) -> &'static str {
-    match fault {
-        PoolFault::ClusterLost => "the cluster is not ready",
-        PoolFault::Unready | PoolFault::Empty => "no endpoint is ready",
-        PoolFault::Scarce => "too few endpoints are ready",
-        PoolFault::Blocked => "a proxy is down",
-        PoolFault::CheckFailing => "health checks fail",
-        PoolFault::Recovering => "the failback is delayed",
-        PoolFault::AwaitsFailback => "a manual failback is awaited",
-        PoolFault::NoAddress | PoolFault::AddressPending => "the load balancer has no address",
-        PoolFault::Private => "the addresses are private",
-        PoolFault::HostnameMissing => "mcdns.io/hostname lacks the name",
-        PoolFault::Absent => "the object is missing",
-        PoolFault::Cordoned => "a cordon is in force",
     }
 }
 
@@ -188,7 +170,7 @@ impl Health {
         let before = std::mem::take(&mut self.clusters);
         for (name, state) in server.engine().facts().cluster_states() {
             let known = before.get(name);
-            let is_ready = state.health == health::Health::Ready;
+            let is_ready = !state.has_outage();
             let unready_since = match known {
                 _ if is_ready => None,
                 Some(known) => Some(known.unready_since.unwrap_or(now)),
@@ -200,7 +182,7 @@ impl Health {
             let condition = state.fact().ready.as_ref().or(state.fact().offline.as_ref());
             let cluster = ClusterHealth {
                 region: state.locality.region.as_deref().map(Arc::from),
-                participation: state.participation,
+                phase: state.phase,
                 unready_since,
                 reason: condition.and_then(|condition| condition.reason.clone()),
                 cordon_reason: crate::cordon::reason(name, state, server.sites()),
@@ -259,7 +241,7 @@ impl TrackedRecord {
     }
 
     /// Returns the pools that have a fault, with that fault.
-    pub(crate) fn failing_pools(&self) -> impl Iterator<Item = (&TrackedPool, PoolFault)> {
+    pub(crate) fn failing_pools(&self) -> impl Iterator<Item = (&TrackedPool, PoolState)> {
         self.pools.iter().filter_map(|pool| Some((pool, pool.health.fault?)))
     }
 
@@ -268,7 +250,9 @@ impl TrackedRecord {
         if self.state == WorkloadState::Down {
             return None;
         }
-        let left = self.failing_pools().filter(|(pool, fault)| !pool.health.is_served && *fault != PoolFault::Private);
+        let left = self
+            .failing_pools()
+            .filter(|(pool, fault)| !pool.health.is_served && *fault != PoolState::PrivateAddresses);
         // A standby leaves only the names of its region and availability zones, when its fault begins.
         left.map(|(pool, _)| if pool.health.is_preferred { pool.moved_at } else { pool.since }).max()
     }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{NamespacedName, RecordId, RecordKind, health::Participation};
+use mcdns_engine::{PoolHealth, RecordHealth, WorkloadState};
+use mcdns_model::{NamespacedName, RecordId, RecordKind, health::ClusterPhase, traffic::PoolState};
 use proptest::prelude::*;
 
 use super::{query::Filter, *};
@@ -28,13 +28,13 @@ fn key(namespace: &str, name: impl std::fmt::Display) -> RecordId {
 }
 
 /// A record whose pools all serve, except those with a fault.
-fn record(pools: &[(&str, Option<PoolFault>)]) -> RecordHealth {
+fn record(pools: &[(&str, Option<PoolState>)]) -> RecordHealth {
     let state = match pools.iter().filter(|(_, fault)| fault.is_some()).count() {
         0 => WorkloadState::Healthy,
         failing if failing == pools.len() => WorkloadState::Down,
         _ => WorkloadState::Reduced,
     };
-    let pool = |&(name, fault): &(&str, Option<PoolFault>)| PoolHealth {
+    let pool = |&(name, fault): &(&str, Option<PoolState>)| PoolHealth {
         name: name.into(),
         fault,
         is_served: fault.is_none(),
@@ -49,7 +49,7 @@ impl World {
     fn new() -> Self {
         let cluster = |region: &str| ClusterHealth {
             region: Some(region.into()),
-            participation: Participation::Counted,
+            phase: ClusterPhase::Ready,
             unready_since: None,
             reason: None,
             cordon_reason: None,
@@ -64,7 +64,7 @@ impl World {
         world
     }
 
-    fn set(&mut self, key: RecordId, pools: &[(&str, Option<PoolFault>)]) {
+    fn set(&mut self, key: RecordId, pools: &[(&str, Option<PoolState>)]) {
         let mut changes = HealthChanges::default();
         self.health.set(key, Some(record(pools)), self.now, self.now, &mut changes);
         self.recorder.record_workloads(&mut self.timeline, &self.health, &changes.records, self.now);
@@ -73,7 +73,7 @@ impl World {
     fn lose(&mut self, name: &str) {
         let cluster = self.health.clusters.get_mut(name).unwrap();
         cluster.unready_since = Some(self.now);
-        cluster.participation = Participation::Withdrawn;
+        cluster.phase = ClusterPhase::GraceOver;
         self.recorder.record_members(&mut self.timeline, &self.health, self.now);
     }
 
@@ -110,7 +110,7 @@ fn outage() -> World {
     for (cluster, (name, _)) in CLUSTERS.iter().enumerate().take(3) {
         world.now = world.now.plus_seconds(10);
         world.lose(name);
-        set_all(&mut world, cluster, Some(PoolFault::ClusterLost));
+        set_all(&mut world, cluster, Some(PoolState::GraceOver));
     }
     world
 }
@@ -168,7 +168,7 @@ fn a_filter_counts_only_its_workloads_and_keeps_their_clusters() {
 #[test]
 fn a_rollout_to_a_new_cluster_is_no_failover() {
     let mut world = World::new();
-    let unready = Some(PoolFault::Unready);
+    let unready = Some(PoolState::NoReadyEndpoint);
     for pools in [&[("a", unready)][..], &[("a", None)], &[("a", None), ("w", unready)], &[("a", None), ("w", None)]] {
         world.set(key("shop", "web"), pools);
     }
@@ -181,7 +181,7 @@ fn a_flapping_workload_erases_only_the_entries_of_its_namespace() {
     let before = world.summaries(&Filter::default());
     for step in 0..3 * MAX_ENTRIES {
         world.now = world.now.plus_seconds(1);
-        world.set(key("ci", "flaky"), &[("w", (step % 2 == 1).then_some(PoolFault::Unready))]);
+        world.set(key("ci", "flaky"), &[("w", (step % 2 == 1).then_some(PoolState::NoReadyEndpoint))]);
     }
     let after = world.summaries(&Filter::default());
     assert_eq!((after.len(), &after[..3]), (MAX_ENTRIES, &before[..]));
@@ -191,7 +191,7 @@ fn a_flapping_workload_erases_only_the_entries_of_its_namespace() {
 #[test]
 fn an_old_large_entry_keeps_its_count_and_is_still_found() {
     let mut world = World::new();
-    for fault in [None, Some(PoolFault::CheckFailing), None, Some(PoolFault::CheckFailing), None] {
+    for fault in [None, Some(PoolState::HealthCheckFailing), None, Some(PoolState::HealthCheckFailing), None] {
         (0..15_000).for_each(|index| world.set(key("shop", index), &[("a", fault), ("w", None)]));
     }
     let items = world.items(&Filter { name: Some(Selector::parse("shop/7")), ..Filter::default() });
@@ -234,7 +234,7 @@ proptest! {
         let mut world = World::new();
         (0..3).for_each(|index| world.set(key("shop", index), &[("a", None), ("w", None)]));
         for (index, fails, pause, restarts) in steps {
-            let [first, second] = fails.map(|fails| fails.then_some(PoolFault::CheckFailing));
+            let [first, second] = fails.map(|fails| fails.then_some(PoolState::HealthCheckFailing));
             world.now = world.now.plus_seconds(pause);
             world.set(key("shop", index), &[("a", first), ("w", second)]);
             if restarts {

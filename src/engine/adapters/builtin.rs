@@ -17,7 +17,7 @@ use mcdns_model::{
     discovery::{
         HOSTNAME_FIELD, HostBackends, Ingress, IngressFact, PUBLISH_LABEL, ServiceObject, ServiceType, SourceKind,
     },
-    export::{Export, Forwarding},
+    export::{Export, Forwarding, MissingAddress},
     shared::Shared,
 };
 
@@ -58,7 +58,12 @@ pub(super) fn export_levels(
     if addresses.is_empty() {
         report_no_address(view, service.kind, "use type LoadBalancer, or set spec.externalIPs");
     }
-    let export = Export { endpoints: view.own_endpoints(service), ..Export::new(source, cluster.clone(), addresses) };
+    let is_exposed = service.kind == ServiceType::LoadBalancer || !addresses.is_empty();
+    let export = Export {
+        without_address: if is_exposed { MissingAddress::Pending } else { MissingAddress::NotExposed },
+        endpoints: view.own_endpoints(service),
+        ..Export::new(source, cluster.clone(), addresses)
+    };
     view.export(&view.workload(WorkloadKind::Service), export.clone());
     export
 }

@@ -9,6 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId, RecordKind, Requester, ResourceKind,
     collections::{CollectBTree as _, SortedSet},
+    discovery::{HOSTNAME_FIELD, SourceKind},
     export::Export,
     steering::Terms,
     traffic::ReadyEndpoints,
@@ -182,6 +183,18 @@ impl<'a> Workload<'a> {
                 None => self.model.look_up(cluster, ResourceKind::Member, || None),
             },
         }
+    }
+
+    /// Whether the workload is a name from `mcdns.io/hostname`, and its labelled Service in a cluster does not list it.
+    pub(crate) fn omits_hostname_in(self, cluster: &ClusterName) -> bool {
+        let Adapter::Discovery(id, own) = self.adapter else { return false };
+        if id.host().is_none() || own.clusters.contains_key(cluster) {
+            return false;
+        }
+        let service = self.model.discovered.get(&id.without_host());
+        let mut exports = service.and_then(|service| service.clusters.get(cluster)).into_iter().flatten();
+        exports.any(|one| one.export.source == SourceKind::Labels)
+            && own.exports().any(|one| one.export.field == HOSTNAME_FIELD)
     }
 
     /// Whether the workload has several stored exports in some cluster, of which only one counts.

@@ -13,8 +13,9 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     Locality, NamespacedName, RecordKey,
     collections::CollectBTree as _,
+    compat::Participation,
     compat::{ClusterFact, Fact, Object, ObjectKey, Observation, PolicyStatus, ProbeKey, TrafficPolicy, convert},
-    health::{Health, Participation},
+    health::Health,
     traffic::{Drain, DrainEffect, DrainStatus},
 };
 
@@ -184,9 +185,8 @@ impl From<&TrafficChanges> for crate::TrafficChanges {
 
 impl From<&crate::ClusterState> for ClusterState {
     fn from(state: &crate::ClusterState) -> Self {
-        let crate::ClusterState {
-            ref object, health, participation: standing, cordoned, ref locality, observed, ..
-        } = *state;
+        let crate::ClusterState { ref object, health, phase, cordoned, ref locality, observed, .. } = *state;
+        let standing = phase.into();
         Self { object: Object::shared(object), health, standing, cordoned, locality: locality.clone(), observed }
     }
 }

@@ -118,6 +118,14 @@ impl Engine {
         self
     }
 
+    /// Sets `memberSelector`, which findings name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_member_selector(mut self, selector: mcdns_model::LabelSelector) -> Self {
+        self.facts.set_member_selector(selector);
+        self
+    }
+
     /// Names the zones whose clients query a provider, so that their default name server needs no address.
     #[doc(hidden)]
     #[must_use]

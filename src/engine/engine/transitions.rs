@@ -3,25 +3,20 @@
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
-use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, health::Participation, traffic::Family};
+use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, health::ClusterPhase, traffic::Family};
 
 use crate::{
-    facts::{CheckState, Facts},
+    facts::Facts,
     traffic::{Traffic, TrafficEventKind},
 };
 
-/// Names those of the `changed` clusters that have left the answers because they stayed unready.
+/// Names those of the `changed` clusters that have left the answers because they are unready.
 pub(super) fn of_clusters(changed: &[ClusterName], facts: &Facts) -> Option<String> {
-    let states = &facts.clusters().states;
-    let lost = join(
-        changed
-            .iter()
-            .filter(|name| states.get(*name).is_some_and(|one| one.participation == Participation::Withdrawn)),
-    );
-    let has_failed_check = changed
-        .iter()
-        .filter_map(|name| states.get(name))
-        .any(|one| one.participation == Participation::Withdrawn && one.check_state() == Some(CheckState::Failing));
+    let phase_of = |name: &ClusterName| facts.clusters().states.get(name).map(|state| state.phase);
+    let has_left =
+        |name: &&ClusterName| matches!(phase_of(name), Some(ClusterPhase::GraceOver | ClusterPhase::CheckFailed));
+    let lost = join(changed.iter().filter(has_left));
+    let has_failed_check = changed.iter().any(|name| phase_of(name) == Some(ClusterPhase::CheckFailed));
     let why =
         if has_failed_check { "became unready, with a failing check" } else { "stayed unready for the grace period" };
     (!lost.is_empty()).then(|| format!("{lost} {why}"))

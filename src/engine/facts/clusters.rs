@@ -13,9 +13,8 @@ use mcdns_answer::Levels;
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
-    health::{Health, Participation},
+    health::{ClusterPhase, Health, ReadinessAt},
     site::SiteName,
-    traffic::{Policy, after},
 };
 
 use super::{CheckState, ClusterCheck};
@@ -32,10 +31,8 @@ pub struct ClusterState {
     pub object: Arc<Object>,
     /// Its health, as the host reports it.
     pub health: Health,
-    /// Whether its targets are used in answers: normally, only for a grace period, or not at all.
-    pub participation: Participation,
-    /// The same without `check`, for the workloads that have a check of their own.
-    pub(crate) unchecked_participation: Participation,
+    /// Whether its targets are used in answers, given its health, its check and its cordon.
+    pub phase: ClusterPhase,
     /// The member's check, if it has one.
     pub check: Option<ClusterCheck>,
     /// Taken out of all answers, by the annotation or by a request to this replica.
@@ -46,7 +43,6 @@ pub struct ClusterState {
     pub observed: bool,
     /// The linked site whose data is used for this cluster, if any.
     pub site: Option<SiteName>,
-    is_kept_by_check: bool,
 }
 
 /// All clusters that the host knows.
@@ -80,31 +76,13 @@ impl ClusterState {
         }
     }
 
-    /// Whether it is not Ready, and stays in the answers because its check passes.
-    pub fn is_kept_by_check(&self) -> bool {
-        self.is_kept_by_check
+    /// Whether it has an outage: it is not Ready, or has just returned and still fails its check.
+    pub fn has_outage(&self) -> bool {
+        self.health != Health::Ready || self.phase.is_withdrawn()
     }
 
     pub(crate) fn check_state(&self) -> Option<CheckState> {
         self.check.as_ref().map(|check| check.state)
-    }
-
-    /// Lets the check of an unready cluster decide instead of the grace period. As with a policy's check, its last known
-    /// addresses expire, because they may have been given to someone else.
-    fn apply_check(&mut self, first_unready: Option<Timestamp>, now: Option<Timestamp>) {
-        if self.health == Health::Ready || self.cordoned || self.fact().is_under_traffic_control {
-            return;
-        }
-        let since = self.fact().readiness().since.into_iter().chain(first_unready).min();
-        let until = after(since.unwrap_or(Timestamp(0)), Policy::DEFAULT_MAX_STALE);
-        match self.check_state() {
-            Some(CheckState::Failing) => self.participation = Participation::Withdrawn,
-            Some(CheckState::Passing) if now.is_none_or(|now| now < until) => {
-                self.participation = Participation::InGrace { until };
-                self.is_kept_by_check = true;
-            }
-            _ => {}
-        }
     }
 
     /// Whether a placement, the set of clusters that a workload is meant to run in, includes this cluster. A workload
@@ -124,9 +102,7 @@ impl ClusterState {
 
     /// Whether the records that use this cluster compute to the same result with either state.
     fn is_equivalent_for_records(&self, other: &Self) -> bool {
-        discriminant(&self.participation) == discriminant(&other.participation)
-            && discriminant(&self.unchecked_participation) == discriminant(&other.unchecked_participation)
-            && self.is_kept_by_check == other.is_kept_by_check
+        discriminant(&self.phase) == discriminant(&other.phase)
             && self.locality == other.locality
             && self.observed == other.observed
             && self.fact().labels == other.fact().labels
@@ -170,25 +146,19 @@ impl Clusters {
             }
             let cordoned =
                 self.asked_cordons.get(name).or(self.ordered_cordons.get(name)).copied().unwrap_or(cluster.cordoned);
-            let participation = if cordoned {
-                Participation::Cordoned
-            } else {
-                Participation::from_readiness(readiness, first_unready, now, options.grace_seconds)
-            };
             let previous_check = self.states.get(name).and_then(|state| state.check.as_ref());
-            let mut state = ClusterState {
+            let check = cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check));
+            let at = ReadinessAt { readiness, first_unready, now, grace_seconds: options.grace_seconds };
+            let state = ClusterState {
                 object: object.clone(),
                 health,
-                participation,
-                unchecked_participation: participation,
-                check: cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check)),
-                is_kept_by_check: false,
+                phase: if cordoned { ClusterPhase::Cordoned } else { phase(cluster, at, check.as_ref()) },
+                check,
                 cordoned,
                 locality,
                 observed: model.is_listed(name, ResourceKind::Member),
                 site: model.reported.remote.clusters.get(name).map(|cluster| cluster.site.clone()),
             };
-            state.apply_check(first_unready, now);
             states.insert(name.clone(), state);
         }
         self.first_unready.retain(|name, _| states.contains_key(name));
@@ -204,14 +174,19 @@ impl Clusters {
         (changed, levels_changed)
     }
 
-    /// When the first grace period ends, or a changed check must be applied.
+    /// When the first phase ends, or a changed check must be applied.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        let all = self.states.values().flat_map(|state| [state.participation, state.unchecked_participation]);
-        let ends = all.filter_map(|participation| match participation {
-            Participation::InGrace { until } => Some(until),
-            Participation::Counted | Participation::Withdrawn | Participation::Cordoned => None,
-        });
-        ends.chain(self.refresh_at).min()
+        self.states.values().filter_map(|state| state.phase.end()).chain(self.refresh_at).min()
+    }
+}
+
+/// Returns the phase of a cluster that is not cordoned. No check overrides a Remedy of Karmada.
+fn phase(cluster: &ClusterFact, readiness: ReadinessAt, check: Option<&ClusterCheck>) -> ClusterPhase {
+    match check.map(|check| check.state) {
+        _ if cluster.is_under_traffic_control => readiness.without_check(),
+        Some(CheckState::Passing) => readiness.with_passing_check(),
+        Some(CheckState::Failing) => readiness.with_failing_check(),
+        _ => readiness.without_check(),
     }
 }
 

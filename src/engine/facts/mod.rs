@@ -22,8 +22,8 @@ use std::{
 use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
-    ClusterName, EndpointEntry, EndpointId, NamespacedName, Object, ObjectKey, ObjectRef, RecordId, Resource,
-    ResourceKind, Scope, Timestamp, WorkloadRef,
+    ClusterName, EndpointEntry, EndpointId, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, RecordId,
+    Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
     collections::{CollectBTree as _, SortedSet},
     discovery::DiscoveryOptions,
     traffic::{Location, Policy},
@@ -52,6 +52,8 @@ pub struct Facts {
     provider_zones: BTreeSet<OwnerName>,
     /// The zones whose provider locates clients itself.
     geolocated_zones: BTreeSet<OwnerName>,
+    /// `memberSelector`. The sources apply it, and findings name it.
+    member_selector: LabelSelector,
     /// `sources.discovery.ttl`.
     discovery_ttl: Ttl,
     model: Model,
@@ -73,6 +75,7 @@ impl Facts {
             options,
             provider_zones: BTreeSet::new(),
             geolocated_zones: BTreeSet::new(),
+            member_selector: LabelSelector::default(),
             discovery_ttl: DEFAULT_TTL,
             model: Model::default(),
             discovery: Discovery::default(),
@@ -104,6 +107,14 @@ impl Facts {
             ..Clusters::default()
         };
         Self { model, clusters, discovery_ttl: self.discovery_ttl, ..Self::new(self.options.clone()) }
+    }
+
+    pub(crate) fn set_member_selector(&mut self, selector: LabelSelector) {
+        self.member_selector = selector;
+    }
+
+    pub(crate) fn member_selector(&self) -> &LabelSelector {
+        &self.member_selector
     }
 
     pub(crate) fn set_provider_zones(&mut self, zones: BTreeSet<OwnerName>) {

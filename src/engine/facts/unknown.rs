@@ -4,7 +4,6 @@
 use mcdns_model::{
     RecordId,
     check::{Diagnostic, Reason, Severity},
-    health::Participation,
     report::UnknownList,
 };
 
@@ -49,8 +48,7 @@ impl Facts {
 
     /// Whether all unknown lists are those of members that are unready beyond their grace period.
     pub(crate) fn are_unknown_withdrawn(&self) -> bool {
-        let is_withdrawn =
-            |name| self.clusters.states.get(name).is_some_and(|one| one.participation == Participation::Withdrawn);
+        let is_withdrawn = |name| self.clusters.states.get(name).is_some_and(|one| one.phase.is_withdrawn());
         self.unknown_lists().all(|list| list.member().is_some_and(is_withdrawn))
     }
 

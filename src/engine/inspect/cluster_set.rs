@@ -8,7 +8,7 @@ use mcdns_model::{
     ResourceKind, Scope,
     check::{Diagnostic, FindingCode, Reason, shorten},
     discovery::ClusterSetOptions,
-    health::Participation,
+    health::ClusterPhase,
 };
 
 use super::Inspector;
@@ -36,11 +36,11 @@ impl Inspector<'_> {
         }
         let exporters = self.facts.discovery().imports.get(default, &import).and_then(|one| one.shared.get(name));
         for (exporter, _) in exporters.into_iter().flatten().filter(|(exporter, _)| !exporter.is_empty()) {
-            let state = match self.facts.clusters().states.get(exporter).map(|state| state.participation) {
+            let state = match self.facts.clusters().states.get(exporter).map(|state| state.phase) {
                 None => "is not the name of a cluster, so it stays in the answer if it is lost",
-                Some(Participation::Withdrawn) => "is down, so it is used only if no working exporter remains",
-                Some(Participation::Cordoned) => "is cordoned, so it is used only if no other exporter remains",
-                Some(Participation::Counted | Participation::InGrace { .. }) => continue,
+                Some(ClusterPhase::Cordoned) => "is cordoned, so it is used only if no other exporter remains",
+                Some(phase) if phase.is_withdrawn() => "is down, so it is used only if no working exporter remains",
+                Some(_) => continue,
             };
             hints.push(format!("the exporter {} {state}", shorten(exporter)));
         }

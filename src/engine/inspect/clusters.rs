@@ -6,7 +6,8 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode, Reason, Severity, nearest, shorten},
     collections::SortedSet,
     discovery::SourceKind,
-    health::Health,
+    health::{ClusterPhase, Health},
+    traffic::PoolState,
 };
 
 use super::Inspector;
@@ -185,7 +186,7 @@ fn check_finding(state: &ClusterState) -> Option<Diagnostic> {
             Diagnostic::new(Reason::ClusterCheckFailing, format!("the check cannot be probed: {reason}"))
                 .help("correct the URL, or let this server reach it; until then, the grace period applies")
         }
-        CheckState::Failing if state.health == Health::Ready && !state.cordoned => {
+        CheckState::Failing if state.phase == ClusterPhase::Ready => {
             Diagnostic::new(Reason::ClusterCheckFailing, format!("the cluster is Ready, but its check fails: {reason}"))
                 .help(
                     "correct the URL or repair what answers it; no traffic moves, but the cluster has no grace period",
@@ -198,7 +199,7 @@ fn check_finding(state: &ClusterState) -> Option<Diagnostic> {
 
 fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Diagnostic> {
     if state.health == Health::Ready {
-        return None;
+        return returning(name, state);
     }
     let cluster = state.fact();
     if cluster.is_under_traffic_control {
@@ -216,8 +217,9 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Diagnost
         (None, None) if state.health == Health::Unknown => format!("{name} is not known to be ready"),
         (None, None) => format!("{name} is not ready"),
     };
+    let is_kept = matches!(state.phase, ClusterPhase::KeptByCheck { .. });
     let check = match state.check_state() {
-        _ if state.is_kept_by_check() => ", but keeps its traffic while its check passes",
+        _ if is_kept => ", but keeps its traffic while its check passes",
         Some(CheckState::Failing) => ", and its check fails",
         _ => "",
     };
@@ -228,13 +230,21 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Diagnost
         (.., Some(inventory)) => format!("look for the cause in its status in {}", inventory.as_str()),
         _ => format!("find the cause with `kubectl describe kubefedcluster {name} -n {namespace}`"),
     };
-    if state.is_kept_by_check() {
+    if is_kept {
         help.push_str("; until then, its last known addresses are used, for at most 24 hours");
     }
     let finding = Diagnostic::new(Reason::ClusterNotReady, format!("{problem}{check}")).help(help);
     // Argo CD lists a cluster as a Secret, which has no conditions.
     let has_conditions = state.site.is_none() && cluster.inventory != Some(Inventory::ArgoCd);
     Some(if has_conditions { finding.field("status.conditions") } else { finding })
+}
+
+/// Reports a cluster whose outage continues although its API server has returned.
+fn returning(name: &str, state: &ClusterState) -> Option<Diagnostic> {
+    let (ClusterPhase::Returning { until }, Some(check)) = (state.phase, &state.check) else { return None };
+    let message = format!("{}: {}", PoolState::Returning.brief().about(name), check.reason);
+    let help = format!("repair what answers the check; its traffic returns when that passes, or at {}", until.to_utc());
+    Some(Diagnostic::new(Reason::ClusterNotReady, message).field("metadata.annotations[mcdns.io/check]").help(help))
 }
 
 /// Returns the finding for a member that has not been read. `records` is the result of `unread_records`.

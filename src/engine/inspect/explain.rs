@@ -5,21 +5,14 @@ use std::collections::BTreeMap;
 
 use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_model::{
-    RecordId, ResourceKind,
-    collections::SortedMap,
-    health::Health,
-    steering::Choice,
-    traffic::{Exclusion, Location},
-};
+use mcdns_model::{RecordId, collections::SortedMap};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Inspector;
 use crate::{
-    adapters::{NameTemplate, Workload},
-    facts::CheckState,
-    layer::{Claimant, ComputedRecord, PoolFault, WantedContent, Winner},
+    adapters::NameTemplate,
+    layer::{Claimant, WantedContent, Winner},
     options::EmptyLevels,
     traffic::{ClusterResult, Coverage},
 };
@@ -330,12 +323,12 @@ impl Inspector<'_> {
         let computed = self.layer.context().compute(&key, true).unwrap_or_default();
         let traffic = &computed.traffic;
         let coverage = role.coverage(name);
-        let clusters: Vec<ClusterExplanation> = computed
-            .traffic
-            .clusters
-            .iter()
-            .map(|one| self.explain_cluster(one, &coverage, &key, &computed, written.is_some()))
-            .collect();
+        let explain = |cluster: &ClusterResult| {
+            let inferred = written.and_then(|_| cluster.outcome_without_status());
+            let outcome = inferred.unwrap_or_else(|| traffic.outcome_at(cluster, &coverage));
+            Some(self.explain_cluster(cluster, &outcome, self.layer.model().workload(&key)?, traffic))
+        };
+        let clusters: Vec<ClusterExplanation> = traffic.clusters.iter().filter_map(explain).collect();
         let state = self.layer.records().get(&key);
         // If a policy or a drain chooses this server's answers for each query, describe those and not the plain
         // records.
@@ -417,115 +410,6 @@ impl Inspector<'_> {
         self.layer.model().workload(key)?.claim()?.names.template()
     }
 
-    /// Explains why a cluster is or is not in the answer. A cluster supplies addresses only to the levels that it is
-    /// located in. `is_inferred` is true if the objects in members were inferred from record statuses.
-    fn explain_cluster(
-        &self,
-        one: &ClusterResult,
-        coverage: &Coverage,
-        key: &RecordId,
-        computed: &ComputedRecord,
-        is_inferred: bool,
-    ) -> ClusterExplanation {
-        let traffic = &computed.traffic.general;
-        let is_at_level = coverage.includes(&one.pool);
-        let is_used_elsewhere = one.choice.is_used() && !is_at_level;
-        let mut used = one.choice.is_used() && is_at_level;
-        let choice = one.choice.describe(computed.traffic.terms);
-        let workload = self.layer.model().workload(key);
-        let mut reason = match self.facts.clusters().states.get(one.name()) {
-            _ if one.pool.exclusion == Some(Exclusion::Private) => {
-                "its addresses are private, and the host is public".to_owned()
-            }
-            _ if one.pool.exclusion == Some(Exclusion::NotSupplied)
-                && let Some(host) = workload.and_then(Workload::shared_host) =>
-            {
-                format!("namespace {} owns the host, and supplies no address in this cluster", host.namespace)
-            }
-            _ if one.choice == Choice::Absent && self.clusters_without_hostname(key).contains(&one.name()) => {
-                format!("the Service {}", PoolFault::HostnameMissing.describe())
-            }
-            _ if one.choice == Choice::NoLoadBalancer && self.is_address_pending(key, one.name()) => {
-                "its load balancer has no address yet".to_owned()
-            }
-            _ if one.choice == Choice::KeptInGrace && one.pool.is_kept_by_check => {
-                "the cluster is unready, but kept while its check passes".to_owned()
-            }
-            Some(state)
-                if one.choice == Choice::Withdrawn
-                    && computed.traffic.check.is_none()
-                    && state.check_state() == Some(CheckState::Failing) =>
-            {
-                "the cluster is unready, and its check fails".to_owned()
-            }
-            _ if !is_inferred || one.choice != Choice::Absent => choice.to_string(),
-            // A status does not say why a cluster has no target.
-            Some(state) if state.cordoned => Choice::Cordoned.to_string(),
-            Some(state) if state.health != Health::Ready => format!("the cluster is {}", state.health.as_str()),
-            _ => "no target in the record status; use --admin ADDR:PORT to ask a replica why".to_owned(),
-        };
-        if one.pool.exclusion == Some(Exclusion::Absent) {
-            let expected = workload.and_then(|it| it.expected_object(one.name()));
-            reason.extend(expected.map(|object| format!(" ({object})")));
-        }
-        if matches!(one.choice, Choice::NoReadyEndpoint { .. })
-            && let Some(workload) = workload
-            && let Some(why) = self.layer.context().down_hops(workload, one.name())
-        {
-            reason = why;
-        }
-        if is_used_elsewhere {
-            reason = format!("{reason}, but it is not at this level");
-        }
-        if is_at_level && let Some(index) = traffic.pools.iter().position(|pool| pool.name == *one.name()) {
-            let removal = traffic.removal(index, coverage, computed.traffic.terms).map(|(_, why)| why);
-            reason = match &removal {
-                None if !used && (traffic.pools[index].backends.are_down() || traffic.own().failed_open()) => {
-                    format!("{reason}, but no cluster is in a better state")
-                }
-                None if !used => format!("{reason}, but it passes its health check"),
-                Some(why) if *why != choice => {
-                    format!("{reason}{} {why}", if used { ", but" } else { ";" })
-                }
-                _ => reason,
-            };
-            used = removal.is_none();
-        }
-        if matches!(one.choice, Choice::NotPlaced | Choice::Absent) {
-            reason = self.why_excluded(key, one.name()).unwrap_or(reason);
-        }
-        for problem in &one.load_balancer.problems {
-            reason = format!("{reason}; {problem}");
-        }
-        let state = if one.choice == Choice::NotPlaced { None } else { self.facts.clusters().states.get(one.name()) };
-        if let Some(check) = state.and_then(|state| state.check.as_ref())
-            && computed.traffic.check.is_none()
-            && one.choice == Choice::Ready
-        {
-            reason = format!("{reason}; the member's check is {}", check.state.as_str());
-        }
-        // Every discovered name depends on Services.
-        let kinds = workload
-            .map(Workload::member_kinds)
-            .map(|kinds| if kinds.is_empty() { &[ResourceKind::Service] } else { kinds });
-        if let Some(unreadable) = state.and_then(|state| state.unreadable_for(kinds?)) {
-            reason = format!("{reason}; {unreadable}");
-        }
-        reason.extend(workload.and_then(|it| it.exporters(one.name())).map(|exporters| format!(" ({exporters})")));
-        reason.extend(self.facts.site_of(workload, one.name()).map(|site| format!("; reported by site {site}")));
-        let addresses: Vec<String> = one.load_balancer.addresses.iter().map(ToString::to_string).collect();
-        let mut targets: Vec<String> = one.load_balancer.targets.iter().map(ToString::to_string).collect();
-        targets.retain(|target| !addresses.contains(target));
-        targets.extend(addresses);
-        ClusterExplanation {
-            cluster: one.name().to_string(),
-            locality: describe_location(&one.pool.location),
-            used,
-            targets: if one.choice == Choice::NotPlaced { Vec::new() } else { targets },
-            reason,
-        }
-    }
-
     fn role(&self, name: &OwnerName, key: &RecordId) -> NameRole {
         let state = self.layer.records().get(key);
         let Some(global) = state.and_then(|state| state.global_of(name)) else {
@@ -579,11 +463,4 @@ impl std::fmt::Display for NameRole {
             Self::Host => f.write_str("host"),
         }
     }
-}
-
-/// Returns `REGION/AVAILABILITY-ZONES`, with `-` for a part that is missing.
-fn describe_location(location: &Location) -> String {
-    let zones: Vec<&str> = location.availability_zones.iter().map(AsRef::as_ref).collect();
-    let zones = if zones.is_empty() { "-".to_owned() } else { zones.join(",") };
-    format!("{}/{zones}", location.region.as_deref().unwrap_or("-"))
 }

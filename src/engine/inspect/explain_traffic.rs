@@ -212,19 +212,11 @@ impl Inspector<'_> {
 
 impl AudienceResult {
     /// Returns the step that keeps a pool out of all answers at a name, with the reason.
-    pub(super) fn removal(&self, index: usize, coverage: &Coverage, terms: Terms) -> Option<(&'static str, String)> {
-        if self.answering(coverage).contains(&self.pools[index].name) {
-            return None;
-        }
+    fn removing_step(&self, index: usize, coverage: &Coverage, terms: Terms) -> Option<(&'static str, String)> {
+        let removal = self.removal_at(index, coverage)?;
         if self.client_policy.as_ref().is_some_and(|policy| !policy.allows(&self.pools[index].name)) {
             return Some(("eligibility", "the policy of the client's cluster does not list it".to_owned()));
         }
-        let decided = &self.own().pools[index];
-        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
-        let removal = if ignores_tiers { None } else { decided.removal.as_ref() };
-        let Some(removal) = removal else {
-            return Some(("weights", "its weight is 0".to_owned()));
-        };
         let step = match removal {
             Removal::Ineligible(_) | Removal::Expired | Removal::Scarce => "eligibility",
             Removal::Weightless { .. } => "weights",
@@ -232,9 +224,7 @@ impl AudienceResult {
             Removal::Drained(_) => "drain",
             Removal::Standby | Removal::Recovering | Removal::Pinned => "failover",
         };
-        let is_manual = *removal == Removal::Recovering && self.policy.failover.failback == Failback::Manual;
-        let shown = if is_manual { &Removal::Pinned } else { removal };
-        Some((step, shown.describe(terms)))
+        Some((step, removal.describe(self.state_after(index, &removal), terms)))
     }
 }
 
@@ -309,7 +299,7 @@ impl EvaluationAtName<'_> {
     }
 
     fn removal(&self, index: usize, pool: &Pool) -> Option<(&'static str, String)> {
-        self.audience.removal(index, self.coverage, self.evaluation.terms).or_else(|| {
+        self.audience.removing_step(index, self.coverage, self.evaluation.terms).or_else(|| {
             let mut shares = self.shares.iter().filter(|share| share.pool == pool.name);
             let proximity = shares.clone().next()?.proximity.as_ref()?;
             shares.all(|share| share.is_too_far).then(|| ("proximity", format!("another pool is nearer ({proximity})")))

@@ -6,19 +6,14 @@ use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
-    ClusterName, ClusterSelection, Object, Origin, RecordId,
+    ClusterName, ClusterSelection, Object, Origin,
     check::{Diagnostic, FindingCode, Reason, Severity},
     collections::StableSort as _,
-    discovery::UNREADY_ANNOTATION,
-    traffic::WhenNone,
+    traffic::{PoolState, WhenNone},
 };
 
 use super::Inspector;
-use crate::{
-    adapters::Workload,
-    layer::{PoolFault, RecordState},
-    store::Lookup,
-};
+use crate::{adapters::Workload, layer::RecordState};
 
 impl Inspector<'_> {
     /// Returns all findings, sorted.
@@ -83,52 +78,11 @@ impl Inspector<'_> {
         {
             only.finding.severity = Severity::Warning;
         }
-        let Some(why) = &state.no_targets else { return findings };
-        let key = state.claimant.key();
-        if self.traffic.failbacks().lacks_pinned_pool(&key) {
-            // The pin has its own finding.
-            return findings;
+        if let Some(finding) = self.no_targets_finding(state, with_wildcards) {
+            let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
+            findings.insert(position, finding);
         }
-        let covered = state
-            .claims()
-            .iter()
-            .filter(|_| with_wildcards)
-            .filter_map(|claim| Some(format!("; {} answers for {}", self.wildcard_over(&claim.name)?, claim.name)));
-        let pending = self.pending_cluster(&key, state);
-        let why =
-            if pending.is_some() { "no cluster has a usable target: no load balancer has an address yet" } else { why };
-        let help = match (state.claims().first(), pending) {
-            (Some(_), Some(cluster)) => format!(
-                "if this lasts, `kubectl describe {} {} -n {}` in {cluster} shows why it gets no address",
-                key.workload_kind().as_str().to_lowercase(),
-                key.name.name,
-                key.name.namespace
-            ),
-            (Some(first), None) if self.traffic.failbacks().pin_in_force(&key).is_some() => {
-                format!("promote or repair the pinned cluster; `mcdns explain {}` shows its state", first.name)
-            }
-            (Some(first), None) => {
-                let advice = self.layer.model().workload(&key).and_then(|workload| self.idle_advice(workload));
-                format!(
-                    "`mcdns explain {}` shows the reason for each cluster{}",
-                    first.name,
-                    advice.unwrap_or_default()
-                )
-            }
-            (None, _) => format!("`mcdns explain {}` shows why it has no name", key.name),
-        };
-        let finding =
-            Diagnostic::new(Reason::NoUsableTarget, format!("{why}{}", covered.collect::<String>())).help(help);
-        let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
-        findings.insert(position, finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key));
         findings
-    }
-
-    /// If the record's load balancer has no address yet in every cluster that has it, returns the first such cluster.
-    fn pending_cluster(&self, key: &RecordId, state: &RecordState) -> Option<ClusterName> {
-        let mut present = self.pools(key, state).filter(|pool| pool.fault != Some(PoolFault::Absent)).peekable();
-        let first = present.peek()?.name.clone();
-        present.all(|pool| pool.fault == Some(PoolFault::AddressPending)).then_some(first)
     }
 
     /// Rechecks a master file's warning that the target of an MX, SRV or NS record does not exist. The warning is
@@ -156,26 +110,15 @@ impl Inspector<'_> {
     pub(super) fn denial_hint(&self, name: &OwnerName) -> Option<String> {
         let key = self.owner_of(name)?;
         let state = self.layer.records().get(&key).filter(|state| !state.has_address())?;
-        let is_idle =
-            state.usage.pools.iter().any(|pool| matches!(pool.fault, Some(PoolFault::Unready | PoolFault::Empty)));
+        let is_idle = state
+            .usage
+            .pools
+            .iter()
+            .any(|pool| matches!(pool.fault, Some(PoolState::NoReadyEndpoint | PoolState::NoEndpoints)));
         let when_none = self.layer.context().evaluator().when_none(self.layer.model().workload(&key)?);
         (is_idle && when_none == WhenNone::Deny).then(|| {
             format!("readiness.whenNone is Deny for {key}; with Keep in its TrafficPolicy, the name stays without a ready endpoint")
         })
-    }
-
-    /// Returns further help for a workload that has a load balancer without a ready endpoint.
-    fn idle_advice(&self, workload: Workload<'_>) -> Option<String> {
-        let idle = workload.clusters().into_iter().filter_map(|cluster| match workload.export_in(cluster) {
-            Lookup::Found(export) if !export.has_ready_backend() && !export.addresses.is_empty() => export.endpoints,
-            _ => None,
-        });
-        let fewest = idle.map(|count| count.total).min()?;
-        if self.layer.context().evaluator().when_none(workload) == WhenNone::Deny {
-            return Some("; to keep the name, set `readiness: {whenNone: Keep}` in a TrafficPolicy".to_owned());
-        }
-        (fewest == 0 && workload.stored_exports().next().is_some())
-            .then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""))
     }
 
     fn placement_findings(&self) -> Vec<Diagnostic> {

@@ -7,13 +7,13 @@ use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
     check::{Cause, Diagnostic, Reason, Severity},
     collections::StableSort as _,
-    health::Health,
-    traffic::{Policy, Weights},
+    traffic::{Policy, PoolState, Weights},
 };
 
 use super::{Inspector, findings::origin_of};
 use crate::{
-    layer::{NameState, PoolFault, PoolUsage, RecordState},
+    facts::ClusterState,
+    layer::{NameState, PoolUsage, RecordState},
     store::Lookup,
 };
 
@@ -70,21 +70,22 @@ impl Inspector<'_> {
             NoUsableTarget => state.no_targets.is_some(),
             reason => state.findings.iter().any(|one| one.reason == reason),
         })?;
-        let pools: Vec<_> = self.pools(key, state).filter(|pool| !self.is_cordoned(&pool.name)).collect();
-        let faults = pools.iter().filter_map(|pool| pool.fault).filter(|fault| *fault != PoolFault::Absent);
+        let pools: Vec<_> = state.usage.pools.iter().filter(|pool| !self.is_cordoned(&pool.name)).collect();
+        let faults = pools.iter().filter_map(|pool| pool.fault).filter(|fault| *fault != PoolState::Absent);
         let has = |fault| faults.clone().any(|other| other == fault);
-        let has_only = |fault| has(fault) && faults.clone().all(|one| one == fault || one == PoolFault::AddressPending);
+        let has_only = |fault| has(fault) && faults.clone().all(|one| one == fault || one == PoolState::AddressPending);
         let is_error;
         (finding.reason, is_error) = match finding.reason {
-            NoUsableTarget if has(PoolFault::Unready) => (Reason::NoReadyEndpoints, true),
-            NoUsableTarget if has_only(PoolFault::Empty) => (Reason::ScaledToZero, false),
-            NoUsableTarget if has_only(PoolFault::AddressPending) && !self.layers.target_history().has_any(key) => {
+            NoUsableTarget if has(PoolState::NoReadyEndpoint) => (Reason::NoReadyEndpoints, true),
+            NoUsableTarget if has_only(PoolState::NoEndpoints) => (Reason::ScaledToZero, false),
+            NoUsableTarget if has_only(PoolState::AddressPending) && !self.layers.target_history().has_any(key) => {
                 (Reason::AddressPending, false)
             }
             // Before their first result, checks neither pass nor fail.
             AllChecksFailing => (
                 AllChecksFailing,
-                has(PoolFault::ClusterLost) || state.findings.iter().any(|one| one.reason == CheckFailing),
+                lost_cluster(pools.iter().copied()).is_some()
+                    || state.findings.iter().any(|one| one.reason == CheckFailing),
             ),
             AllClustersUnready => (AllClustersUnready, state.usage.state <= NameState::AllUnready),
             other => (other, true),
@@ -107,14 +108,14 @@ impl Inspector<'_> {
         });
         finding.finding.help = Some(format!("{action}{help}"));
         // A lost or cordoned cluster must not hide that the workload has failed in another one.
-        let own_faults = [PoolFault::Unready, PoolFault::CheckFailing, PoolFault::Blocked];
+        let own_faults = [PoolState::NoReadyEndpoint, PoolState::HealthCheckFailing, PoolState::HopDown];
         let own = pools.iter().find_map(|pool| Some((&pool.name, pool.fault.filter(|one| own_faults.contains(one))?)));
-        let lost = lost_cluster(&pools);
+        let lost = lost_cluster(pools.iter().copied());
         let has_cordoned_pool = pools.len() < state.usage.pools.len();
         if let Some((pool, fault)) = own
             && (lost.is_some() || has_cordoned_pool)
         {
-            finding.finding.message = format!("{}; {pool} {}", finding.message, fault.describe());
+            finding.finding.message = format!("{}; {}", finding.message, fault.brief().about(pool));
         }
         let unread = || if finding.reason == NoUsableTarget { self.unread_cluster(key) } else { None };
         finding.cause = if own.is_some() { None } else { lost.or_else(unread) };
@@ -131,13 +132,12 @@ impl Inspector<'_> {
         {
             return None;
         }
-        let mut pools: Vec<_> = self.pools(key, state).collect();
+        let mut pools = state.usage.pools.to_vec();
         pools.extend(policy.into_iter().flat_map(|policy| self.missing_pools(key, state, policy)));
         for pool in &mut pools {
             // If several namespaces serve one host name together, a fault of another namespace's backends is not
             // reported for this record.
-            let is_foreign_fault =
-                pool.fault != Some(PoolFault::ClusterLost) && self.is_unaffected_guest(key, &pool.name);
+            let is_foreign_fault = !pool.has_cluster_outage() && self.is_unaffected_guest(key, &pool.name);
             if is_foreign_fault || self.is_cordoned_or_drained(key, &pool.name) {
                 pool.fault = None;
             }
@@ -158,7 +158,7 @@ impl Inspector<'_> {
         } else {
             let down = faulty.filter(|pool| match pool.fault {
                 // Each failing address has its own finding.
-                Some(PoolFault::CheckFailing) => false,
+                Some(PoolState::HealthCheckFailing) => false,
                 _ if pool.is_absent() => policy.is_some_and(|policy| is_named(policy, &pool.name)),
                 _ => true,
             });
@@ -166,16 +166,16 @@ impl Inspector<'_> {
         };
         causes.stable_sort_by_key(|pool| (pool.is_absent(), &pool.name));
         let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
-        if worst == PoolFault::AwaitsFailback {
+        if worst == PoolState::AwaitsFailback {
             // The pin has its own finding.
             return None;
         }
         let reason = match worst {
-            PoolFault::AddressPending => Reason::AddressPending,
-            PoolFault::HostnameMissing if reason != Reason::FailedOver => Reason::HostnameMissing,
+            PoolState::AddressPending => Reason::AddressPending,
+            PoolState::HostnameMissing if reason != Reason::FailedOver => Reason::HostnameMissing,
             _ => reason,
         };
-        let why = causes.iter().filter_map(|pool| Some(format!("{} {}", pool.name, pool.fault?.describe())));
+        let why = causes.iter().filter_map(|pool| Some(pool.fault?.brief().about(&pool.name)));
         let finding =
             Diagnostic::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
         Some(Diagnostic { cause: lost_cluster(causes), ..finding })
@@ -186,31 +186,10 @@ impl Inspector<'_> {
         self.facts.policy(self.traffic.governing_policy(key)?).map(AsRef::as_ref)
     }
 
-    /// Whether a record's Service, Ingress or route exists in a cluster, but has no load balancer address yet.
-    pub(super) fn is_address_pending(&self, key: &RecordId, cluster: &ClusterName) -> bool {
-        let export = self.layer.model().workload(key).map(|workload| workload.export_in(cluster));
-        matches!(export, Some(Lookup::Found(export)) if export.addresses.is_empty() && !export.is_direct())
-    }
-
-    /// Returns the pools of a record. As the fault of a pool, a pending address or an unready cluster takes precedence
-    /// over unready Pods.
-    pub(super) fn pools(&self, key: &RecordId, state: &RecordState) -> impl Iterator<Item = PoolUsage> {
-        state.usage.pools.iter().map(move |pool| {
-            let fault = pool.fault.map(|fault| match fault {
-                _ if self.is_address_pending(key, &pool.name) => PoolFault::AddressPending,
-                PoolFault::Empty | PoolFault::Absent => fault,
-                _ if self.is_lost(&pool.name) => PoolFault::ClusterLost,
-                _ => fault,
-            });
-            PoolUsage { fault, ..pool.clone() }
-        })
-    }
-
     /// Returns the clusters that a policy relies on, but that are not among the pools of the record.
     pub(super) fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
-        let workload = self.layer.model().workload(key);
+        let evaluator = self.layer.context().evaluator();
         let tiers = policy.failover.tiers.len();
-        let without_hostname = self.clusters_without_hostname(key);
         let others =
             self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
         let missing = others.filter_map(|(name, cluster)| {
@@ -219,13 +198,8 @@ impl Inspector<'_> {
             if tier == tiers && tiers != 1 && !is_named(policy, name) {
                 return None;
             }
-            let left_out = state.usage.left_out.iter().find(|(pool, _)| pool == name).map(|(_, fault)| *fault);
-            let fault = match workload?.export_in(name) {
-                Lookup::Absent if without_hostname.contains(&name) => Some(PoolFault::HostnameMissing),
-                Lookup::Absent if !self.facts.may_lack_targets(key) => left_out.or(Some(PoolFault::Absent)),
-                Lookup::Found(_) => return None,
-                _ => self.is_lost(name).then_some(PoolFault::ClusterLost),
-            };
+            let pool_state = evaluator.state_without_pool(key, name, cluster.phase)?;
+            let fault = pool_state.is_fault().then_some(pool_state);
             let tier = tier.try_into().unwrap_or(u8::MAX);
             Some(PoolUsage { name: name.clone(), parts: 0, is_down: false, fault, can_answer: false, tier })
         });
@@ -242,9 +216,9 @@ impl Inspector<'_> {
             .map(Cause::Cluster)
     }
 
-    /// Whether the pool is a cluster that is not ready.
+    /// Whether the pool is a cluster that has an outage.
     pub(super) fn is_lost(&self, pool: &ClusterName) -> bool {
-        self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.health != Health::Ready)
+        self.facts.clusters().states.get(pool).is_some_and(ClusterState::has_outage)
     }
 
     pub(super) fn is_cordoned(&self, pool: &ClusterName) -> bool {
@@ -265,7 +239,7 @@ fn is_named(policy: &Policy, cluster: &ClusterName) -> bool {
 }
 
 fn lost_cluster<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<Cause> {
-    let lost = pools.into_iter().find(|pool| pool.fault == Some(PoolFault::ClusterLost))?;
+    let lost = pools.into_iter().find(|pool| pool.has_cluster_outage())?;
     Some(Cause::Cluster(lost.name.clone()))
 }
 

@@ -5,7 +5,7 @@
 use mcdns_model::{
     ClusterName, RecordId,
     check::{Diagnostic, Reason, Severity},
-    discovery::{HOSTNAME_FIELD, SourceKind},
+    discovery::HOSTNAME_FIELD,
     traffic::Weights,
 };
 
@@ -18,21 +18,12 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns the clusters that supply no address for the record's host only because the Service's annotation lacks it.
-    pub(super) fn clusters_without_hostname(&self, key: &RecordId) -> Vec<&'a ClusterName> {
-        let discovered = &self.facts.model().discovered;
-        if key.host().is_some()
-            && let Some(own) = discovered.get(key)
-            && own.exports().any(|one| one.export.field == HOSTNAME_FIELD)
-            && let Some(service) = discovered.get(&key.without_host())
-            && let Some(workload) = self.layer.model().workload(key)
-        {
-            let labelled =
-                service.exports().map(|one| &one.export).filter(|export| export.source == SourceKind::Labels);
-            let lacking = labelled.map(|export| &export.cluster).filter(|cluster| own.in_cluster(cluster).is_none());
-            // Another object that shares the host may supply the cluster.
-            return lacking.filter(|cluster| matches!(workload.export_in(cluster), Lookup::Absent)).collect();
-        }
-        Vec::new()
+    fn clusters_without_hostname(&self, key: &RecordId) -> Vec<&'a ClusterName> {
+        let service = key.host().and_then(|_| self.facts.model().discovered.get(&key.without_host()));
+        let Some((service, workload)) = service.zip(self.layer.model().workload(key)) else { return Vec::new() };
+        let lacking = service.clusters.keys().filter(|cluster| workload.omits_hostname_in(cluster));
+        // Another object that shares the host may supply the cluster.
+        lacking.filter(|cluster| matches!(workload.export_in(cluster), Lookup::Absent)).collect()
     }
 
     fn missing_hostname_finding(&self, key: &RecordId) -> Option<Diagnostic> {

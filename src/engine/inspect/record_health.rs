@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 
 use foldhash::fast::RandomState;
 use hashbrown::HashMap;
-use mcdns_model::{ClusterName, RecordId, collections::SortedMap};
+use mcdns_model::{ClusterName, RecordId, collections::SortedMap, traffic::PoolState};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Inspector;
-use crate::layer::{NameState, PoolFault, PoolUsage, RecordState};
+use crate::layer::{NameState, PoolUsage, RecordState};
 
 /// How well a workload is served. The worst state sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -43,7 +43,7 @@ pub struct PoolHealth {
     /// The cluster or external target.
     pub name: ClusterName,
     /// What is wrong with it. The faults of a pool no longer count once a drain has moved its traffic.
-    pub fault: Option<PoolFault>,
+    pub fault: Option<PoolState>,
     /// Whether the answers have its addresses.
     pub is_served: bool,
     /// Its share of the traffic, as in [`PoolUsage::parts`].
@@ -123,7 +123,7 @@ impl<'a> Inspector<'a> {
         if state.claimant.is_challenge || !self.has_name(state) {
             return None;
         }
-        let mut pools: Vec<PoolUsage> = self.pools(key, state).collect();
+        let mut pools = state.usage.pools.to_vec();
         let is_failed_over = state.usage.state == NameState::FailedOver;
         if is_failed_over && let Some(policy) = self.policy_of(key) {
             pools.extend(self.missing_pools(key, state, policy));
@@ -133,8 +133,8 @@ impl<'a> Inspector<'a> {
         let describe = |pool: PoolUsage| {
             let is_cordoned_or_drained = pool.parts == 0 && self.is_cordoned_or_drained(key, &pool.name);
             let fault = match pool.fault {
-                _ if self.is_cordoned(&pool.name) => Some(PoolFault::Cordoned),
-                Some(fault) if is_cordoned_or_drained && fault != PoolFault::ClusterLost => None,
+                _ if self.is_cordoned(&pool.name) => Some(PoolState::Cordoned),
+                Some(fault) if is_cordoned_or_drained && !fault.is_cluster_outage() => None,
                 fault => fault,
             };
             PoolHealth {
@@ -152,7 +152,8 @@ impl<'a> Inspector<'a> {
 
     fn workload_state(&self, key: &RecordId, state: NameState, pools: &[PoolHealth]) -> WorkloadState {
         let has = |fault| pools.iter().any(|pool| pool.fault == Some(fault));
-        let awaits_first_address = || has(PoolFault::AddressPending) && !self.layers.target_history().has_any(key);
+        let has_outage = pools.iter().any(|pool| pool.fault.is_some_and(PoolState::is_cluster_outage));
+        let awaits_first_address = || has(PoolState::AddressPending) && !self.layers.target_history().has_any(key);
         match state {
             NameState::NoAddresses
                 if self.facts.may_lack_targets(key) || self.awaits_resolver(key) || awaits_first_address() =>
@@ -160,9 +161,7 @@ impl<'a> Inspector<'a> {
                 WorkloadState::Unknown
             }
             // Before their first result, health checks neither pass nor fail.
-            NameState::FailedOpen if !has(PoolFault::CheckFailing) && !has(PoolFault::ClusterLost) => {
-                WorkloadState::Unknown
-            }
+            NameState::FailedOpen if !has(PoolState::HealthCheckFailing) && !has_outage => WorkloadState::Unknown,
             NameState::NoAddresses | NameState::NoReadyEndpoints | NameState::FailedOpen | NameState::AllUnready => {
                 WorkloadState::Down
             }

@@ -9,16 +9,16 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, ResourceKind,
     collections::SortedSet,
-    health::Health,
-    steering::{Choice, TargetProblem},
-    traffic::{Exclusion, Family, Removal},
+    health::ClusterPhase,
+    steering::TargetProblem,
+    traffic::{Family, Pool, PoolDecision, PoolState, Removal},
 };
 
 use super::Inspector;
 use crate::{
     adapters::Workload,
     condition::{RecordCondition, condition},
-    layer::{ComputedRecord, PoolFault, Refusal, WantedContent, no_names, why_no_targets},
+    layer::{ComputedRecord, Refusal, WantedContent, no_names, why_no_targets},
     options::StatusEntries,
     traffic::ClusterResult,
 };
@@ -134,13 +134,14 @@ impl Inspector<'_> {
             ("HealthCheckFailing", all_checks_failing(computed)),
             ("TooFewEndpoints", removed_pools(computed, |removal| *removal == Removal::Scarce)),
             ("ClusterDrained", removed_pools(computed, |removal| matches!(removal, Removal::Drained(_)))),
-            ("ClusterUnready", self.unready(computed)),
-            ("ClusterCordoned", self.cordoned(computed)),
+            ("ClusterUnready", unready(computed)),
+            ("ClusterCordoned", cordoned(computed)),
             ("ClusterUnreadable", self.unreadable(computed, workload.member_kinds())),
             ("LocalityMissing", if computed.has_levels { self.without_locality(computed) } else { Vec::new() }),
-            ("ClusterUnobserved", unobserved(computed)),
+            ("ClusterUnobserved", clusters_in(PoolState::Unobserved, computed)),
         ];
         let messages: Vec<&str> = causes.iter().flat_map(|(_, messages)| messages).map(String::as_str).collect();
+        let private = clusters_in(PoolState::PrivateAddresses, computed);
         match causes.iter().find(|(_, messages)| !messages.is_empty()) {
             Some((reason, _)) => condition("Degraded", true, reason, messages.join("; ")),
             None if computed.is_idle() => {
@@ -152,9 +153,7 @@ impl Inspector<'_> {
             None if let Some(message) = self.unavailable_pools(workload) => {
                 condition("Degraded", true, "PoolDown", message)
             }
-            None if let Some(message) = private_clusters(computed) => {
-                condition("Degraded", true, "PrivateAddresses", message)
-            }
+            None if !private.is_empty() => condition("Degraded", true, "PrivateAddresses", private.join("; ")),
             None => condition("Degraded", false, "Complete", "every cluster is included at all its levels".to_owned()),
         }
     }
@@ -165,50 +164,14 @@ impl Inspector<'_> {
         self.redundancy_finding(key, state).map(|one| one.finding.message).or_else(|| {
             let mut pools = state.usage.pools.iter();
             let pool =
-                pools.find(|pool| pool.is_down && !pool.can_answer || pool.fault == Some(PoolFault::AwaitsFailback))?;
-            Some(format!("{} {}", pool.name, pool.fault?.describe()))
+                pools.find(|pool| pool.is_down && !pool.can_answer || pool.fault == Some(PoolState::AwaitsFailback))?;
+            Some(pool.fault?.brief().about(&pool.name))
         })
     }
 
     /// The record's names for which queries are refused.
     fn outside_zones<'r>(&'r self, computed: &'r ComputedRecord) -> impl Iterator<Item = &'r OwnerName> {
         computed.claims.iter().map(|claim| &claim.name).filter(|name| self.layer.zones().zone_of(name).is_none())
-    }
-
-    /// Messages about the record's unready clusters, with what happened to their targets.
-    fn unready(&self, computed: &ComputedRecord) -> Vec<String> {
-        let mut messages = Vec::new();
-        let used = computed.used_pools();
-        for one in relevant_clusters(computed) {
-            let Some(state) = self.facts.clusters().states.get(one.name()) else { continue };
-            // A cordoned cluster is reported as cordoned, even if it is unready too.
-            if state.health == Health::Ready || state.cordoned {
-                continue;
-            }
-            let then = match one.choice {
-                Choice::KeptInGrace if one.pool.is_kept_by_check => {
-                    ", and its last known targets are kept while its check passes"
-                }
-                Choice::KeptInGrace => ", and its last known targets are kept during the grace period",
-                Choice::KeptAllDown => {
-                    ", and its last known targets are kept because every cluster with targets is unready"
-                }
-                Choice::Withdrawn if used.iter().any(|(pool, _)| *pool == one.name()) => {
-                    ", and its last known targets are kept while they pass their health check"
-                }
-                Choice::Withdrawn => ", and its targets are withdrawn",
-                _ => "",
-            };
-            messages.push(format!("cluster {} is {}{then}", one.name(), state.health.as_str()));
-        }
-        messages
-    }
-
-    /// Messages about the record's cordoned clusters.
-    fn cordoned(&self, computed: &ComputedRecord) -> Vec<String> {
-        let cordoned = relevant_clusters(computed)
-            .filter(|one| self.facts.clusters().states.get(one.name()).is_some_and(|state| state.cordoned));
-        cordoned.map(|one| format!("cluster {} is cordoned and excluded from all answers", one.name())).collect()
     }
 
     /// Messages about the record's clusters where objects that it needs cannot be read.
@@ -225,7 +188,7 @@ impl Inspector<'_> {
     }
 
     fn without_locality(&self, computed: &ComputedRecord) -> Vec<String> {
-        let placed = computed.traffic.clusters.iter().filter(|one| one.choice != Choice::NotPlaced);
+        let placed = computed.traffic.clusters.iter().filter(|one| one.is_placed());
         placed
             .filter_map(|one| self.facts.clusters().states.get(one.name()).map(|state| (one, state)))
             .flat_map(|(one, state)| {
@@ -268,20 +231,35 @@ impl Inspector<'_> {
     }
 }
 
-/// Describes the clusters that a public host leaves out, because they have only private addresses.
-fn private_clusters(computed: &ComputedRecord) -> Option<String> {
-    let private = computed.traffic.left_out.iter().filter(|pool| pool.exclusion == Some(Exclusion::Private));
-    let messages: Vec<_> =
-        private.map(|pool| format!("{} has only private addresses, and the host is public", pool.name)).collect();
-    (!messages.is_empty()).then(|| messages.join("; "))
+/// Messages about the record's clusters that have an outage, with what happened to their targets. A cordoned cluster is
+/// reported as cordoned, even if it is unready too.
+fn unready(computed: &ComputedRecord) -> Vec<String> {
+    let describe = |one: &ClusterResult| Some(one.outage()?.describe_about(&subject(one), computed.traffic.terms));
+    relevant_clusters(computed).filter_map(describe).collect()
+}
+
+fn cordoned(computed: &ComputedRecord) -> Vec<String> {
+    let cordoned = relevant_clusters(computed).filter(|one| one.pool.phase == ClusterPhase::Cordoned);
+    let describe = |one| format!("{} and excluded from all answers", PoolState::Cordoned.brief().about(&subject(one)));
+    cordoned.map(describe).collect()
+}
+
+/// Messages about the record's clusters that are in this state.
+fn clusters_in(state: PoolState, computed: &ComputedRecord) -> Vec<String> {
+    let clusters = computed.traffic.clusters.iter().filter(|one| one.state() == state);
+    clusters.map(|one| one.outcome.describe_about(&subject(one), computed.traffic.terms)).collect()
+}
+
+fn subject(cluster: &ClusterResult) -> String {
+    format!("cluster {}", cluster.name())
 }
 
 /// Returns the clusters whose outages concern a record: those of its placement, unless they are known to lack its
 /// object. If all of them lack it, all count, because an outage may be the reason.
 fn relevant_clusters(computed: &ComputedRecord) -> impl Iterator<Item = &ClusterResult> {
-    let placed = computed.traffic.clusters.iter().filter(|one| one.choice != Choice::NotPlaced);
-    let is_nowhere = placed.clone().all(|one| one.choice == Choice::Absent);
-    placed.filter(move |one| is_nowhere || one.choice != Choice::Absent)
+    let placed = computed.traffic.clusters.iter().filter(|one| one.is_placed());
+    let is_nowhere = placed.clone().all(|one| one.is_absent());
+    placed.filter(move |one| is_nowhere || !one.is_absent())
 }
 
 fn no_conflict() -> RecordCondition {
@@ -323,14 +301,13 @@ fn target_problems(computed: &ComputedRecord, workload: Workload<'_>, unresolved
 
 /// Messages about the pools that traffic management has removed from the zone's content for a matching reason.
 fn removed_pools(computed: &ComputedRecord, matches: impl Fn(&Removal) -> bool) -> Vec<String> {
-    let pools = computed.traffic.published_pools();
-    let removed =
-        pools.filter_map(|(pool, decided)| Some((pool, decided.removal.as_ref().filter(|one| matches(one))?)));
-    removed
-        .map(|(pool, removal)| {
-            format!("{} is not in the answers: {}", pool.name, removal.describe(computed.traffic.terms))
-        })
-        .collect()
+    let traffic = &computed.traffic;
+    let describe = |(index, (pool, decided)): (usize, (&Pool, &PoolDecision))| {
+        let removal = decided.removal.as_ref().filter(|one| matches(one))?;
+        let why = removal.describe(traffic.outcome(index).state, traffic.terms);
+        Some(format!("{} is not in the answers: {why}", pool.name))
+    };
+    traffic.published_pools().enumerate().filter_map(describe).collect()
 }
 
 fn all_checks_failing(computed: &ComputedRecord) -> Vec<String> {
@@ -345,11 +322,6 @@ fn all_checks_failing(computed: &ComputedRecord) -> Vec<String> {
 fn left_out(computed: &ComputedRecord) -> Vec<String> {
     let too_large = computed.too_large.iter().map(|(_, one)| one.message.clone());
     computed.omitted.iter().map(ToString::to_string).chain(too_large).collect()
-}
-
-fn unobserved(computed: &ComputedRecord) -> Vec<String> {
-    let unobserved = computed.traffic.clusters.iter().filter(|one| one.choice == Choice::Unobserved);
-    unobserved.map(|one| format!("cluster {} is not observed", one.name())).collect()
 }
 
 /// `1 address`, `2 addresses`.

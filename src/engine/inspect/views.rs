@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterName, Object, ObjectKey, RecordId, ResourceKind, Scope,
+    Object, ObjectKey, ResourceKind, Scope,
     check::{Diagnostic, Reason, Severity, shorten, suggestion},
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    steering::Terms,
+    traffic::PoolState,
     view::{VIEW_ANNOTATION, ViewNames},
 };
 
 use super::Inspector;
-use crate::{adapters::Workload, layer::Claimant, store::Lookup};
-
-const UNKNOWN_VIEWS: &str = "because its ServiceExport or template, which may confine it, is missing or unread";
+use crate::{adapters::Workload, layer::Claimant};
 
 impl Inspector<'_> {
     /// Appends the name of the described view, if any, to a message.
@@ -149,7 +149,7 @@ impl Inspector<'_> {
                     let is_unknown = listed.is_empty();
                     let listed = Vec::from_iter(listed).join(",");
                     if is_unknown {
-                        format!("{key} is not in view {view}, {UNKNOWN_VIEWS}")
+                        PoolState::ViewsUnknown.wording(Terms::Workload).about(&key.to_string())
                     } else {
                         format!(
                             "the annotation {VIEW_ANNOTATION} keeps {key} out of view {view}; it lists `{}`",
@@ -170,25 +170,6 @@ impl Inspector<'_> {
             }
         }
         hints
-    }
-
-    /// Says why the load balancer of a record in a cluster is not in the described view.
-    pub(super) fn why_excluded(&self, record: &RecordId, cluster: &ClusterName) -> Option<String> {
-        let view = &self.view()?.name;
-        let workload = self.layer.model().workload(record)?;
-        let stored: Vec<_> = workload.stored_exports().filter(|one| one.export.cluster == *cluster).collect();
-        if !self.layer.model().admits_all(stored.iter().copied()) {
-            if stored.iter().all(|one| one.export.views == Some(ViewNames::default())) {
-                return Some(format!("it is in no view, {UNKNOWN_VIEWS}"));
-            }
-            return Some(format!("the annotation {VIEW_ANNOTATION} keeps it out of view {view}"));
-        }
-        let items = match (stored.first(), workload.export_in(cluster)) {
-            (Some(one), _) => &one.export.addresses,
-            (None, Lookup::Found(export)) => export.addresses,
-            (None, _) => workload.reported_in(cluster)?,
-        };
-        self.layer.model().excludes(cluster, items).then(|| format!("none of its addresses is in view {view}"))
     }
 }
 

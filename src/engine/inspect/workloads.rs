@@ -4,7 +4,8 @@
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterName, ObjectRef, RecordId, RecordKind, Requester, Scope, WorkloadKind, WorkloadRef, discovery::SourceKind,
+    ClusterName, ObjectRef, RecordId, RecordKind, Requester, ResourceKind, Scope, WorkloadKind, WorkloadRef,
+    discovery::SourceKind,
 };
 
 use super::Inspector;
@@ -67,7 +68,10 @@ impl Inspector<'_> {
     pub fn workload_of(&self, subject: &ObjectRef) -> Option<(WorkloadRef, Vec<ClusterName>)> {
         let record = match subject {
             ObjectRef::Object(key) if let Scope::Member(cluster) = &key.scope => {
-                let kind = WorkloadKind::parse(key.kind.as_str())?;
+                let kind = match key.kind {
+                    ResourceKind::ServiceExport | ResourceKind::FlomeshExport => WorkloadKind::Service,
+                    kind => WorkloadKind::parse(kind.as_str())?,
+                };
                 return Some((WorkloadRef { kind, name: key.namespaced_name() }, vec![cluster.clone()]));
             }
             other => other.record()?,

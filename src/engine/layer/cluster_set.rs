@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
 use mcdns_model::{
-    ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, health::Participation,
+    ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, health::ClusterPhase,
 };
 
 use super::{AffectedNames, Context, Layer, zones::Zones};
@@ -134,11 +134,10 @@ impl Context<'_> {
         rrsets: Vec<Rrset>,
     ) -> Vec<Rrset> {
         let Some(exporters) = import.shared.get(name).filter(|all| all.len() > 1) else { return rrsets };
-        let rank = |cluster: &ClusterName| match self.facts.clusters().states.get(cluster).map(|one| one.participation)
-        {
-            None | Some(Participation::Counted | Participation::InGrace { .. }) => 0,
-            Some(Participation::Withdrawn) => 1,
-            Some(Participation::Cordoned) => 2,
+        let rank = |cluster: &ClusterName| match self.facts.clusters().states.get(cluster).map(|one| one.phase) {
+            Some(ClusterPhase::Cordoned) => 2,
+            Some(phase) if phase.is_withdrawn() => 1,
+            _ => 0,
         };
         let rank_of = |data: &[u8]| {
             let owners = exporters.iter().filter(|(_, all)| all.contains(data));

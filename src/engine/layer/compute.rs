@@ -26,7 +26,6 @@ use mcdns_model::{
     },
     collections::{CollectBTree as _, SortedMap},
     shared::Shared,
-    steering::Choice,
 };
 
 use super::{
@@ -39,7 +38,7 @@ use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
     names::LevelNames,
     options::EmptyLevels,
-    traffic::Evaluation,
+    traffic::{ClusterResult, Evaluation},
     wire::{address_rrsets, alias_rrset},
 };
 
@@ -139,8 +138,8 @@ impl ComputedRecord {
     /// endpoints does not count: when it gets the label that mcdns selects by, its EndpointSlices get that label only
     /// later.
     pub(super) fn has_backends(&self) -> bool {
-        let is_empty = |choice| matches!(choice, Choice::Absent | Choice::NoReadyEndpoint { endpoints: 0 });
-        self.traffic.clusters.iter().any(|one| !is_empty(one.choice))
+        let is_empty = |one: &ClusterResult| one.is_absent() || one.pool.unready_endpoints() == Some(0);
+        self.traffic.clusters.iter().any(|one| !is_empty(one))
             || self.traffic.general.pools.iter().any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
     }
 

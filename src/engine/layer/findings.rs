@@ -6,7 +6,7 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode, Reason, Severity, mistakes::host_correction},
     collections::StableSort as _,
     discovery::SourceKind,
-    steering::{Choice, TargetProblem, Terms},
+    steering::{TargetProblem, Terms},
     traffic::{Exclusion, PoolDecision},
 };
 
@@ -245,7 +245,7 @@ pub(crate) fn no_names(computed: &ComputedRecord) -> Option<&'static str> {
 }
 
 fn is_cordoned(computed: &ComputedRecord) -> bool {
-    computed.traffic.clusters.iter().any(|one| one.choice == Choice::Cordoned)
+    computed.traffic.clusters.iter().any(|one| one.pool.exclusion == Some(Exclusion::Cordoned))
 }
 
 /// Returns the message for a record without a usable target.
@@ -272,14 +272,8 @@ pub(crate) fn why_no_targets(computed: &ComputedRecord) -> String {
         return format!("{what}: none of its addresses is in this view");
     }
     let mut reasons: Vec<String> = Vec::new();
-    for cluster in clusters.iter().filter(|one| one.choice != Choice::NotPlaced) {
-        let reason = match cluster.choice {
-            _ if cluster.pool.exclusion == Some(Exclusion::Private) => {
-                "the host is public, and leaves out private addresses".to_owned()
-            }
-            Choice::NoReadyEndpoint { endpoints } if endpoints > 0 => "no endpoint is ready".to_owned(),
-            choice => choice.describe(computed.traffic.terms).into_owned(),
-        };
+    for cluster in clusters.iter().filter(|one| one.is_placed()) {
+        let reason = cluster.state().wording(computed.traffic.terms).alone();
         if !reasons.contains(&reason) {
             reasons.push(reason);
         }

@@ -79,7 +79,7 @@ impl KnownTargets {
             // must not count as failed.
             if traffic.general.pools.is_empty() {
                 for one in &traffic.clusters {
-                    let targets = if one.choice.is_used() { &mut waiting } else { &mut seen };
+                    let targets = if one.state().is_eligible() { &mut waiting } else { &mut seen };
                     targets.extend(one.pool.targets.iter().cloned().flat_map(with_addresses));
                 }
             }

@@ -103,7 +103,7 @@ use self::{
 pub use self::{
     dynamic::DynamicRecords,
     holders::HolderRole,
-    usage::{NameState, PoolFault, PoolUsage, RecordUsage},
+    usage::{NameState, PoolUsage, RecordUsage},
 };
 use crate::{
     facts::{Facts, UnknownSummary},

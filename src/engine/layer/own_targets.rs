@@ -17,8 +17,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::targets,
-    steering::Choice,
-    traffic::{AddressVerdict, Removal},
+    traffic::{AddressVerdict, Exclusion, Removal},
 };
 
 use super::{
@@ -159,7 +158,7 @@ impl LayerReader<'_> {
                 // Pass on unresolved host names, so that the records with this name as their target wait for the
                 // resolver too.
                 let unread = one.load_balancer.targets.iter().filter(|target| {
-                    (one.choice == Choice::NoAddress || computed.wanted.is_empty()) && self.model().is_unread(target)
+                    (one.lacks_only_addresses() || computed.wanted.is_empty()) && self.model().is_unread(target)
                 });
                 target.global.extend(targets(unread.map(ToString::to_string)));
             }
@@ -197,7 +196,8 @@ fn local_part(
     let is_drained =
         pools.any(|(pool, decided)| pool.name == *one.name() && matches!(decided.removal, Some(Removal::Drained(_))));
     let is_down = is_drained
-        || matches!(one.choice, Choice::NoReadyEndpoint { .. } | Choice::NoLoadBalancer)
+        || one.pool.unready_endpoints().is_some()
+        || one.pool.exclusion == Some(Exclusion::NoLoadBalancer)
         || !one.load_balancer.addresses.is_empty() && passing.is_empty();
     let items =
         if is_down || passing.len() == one.load_balancer.addresses.len() { items.to_vec() } else { targets(passing) };

@@ -5,12 +5,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_model::{ClusterName, LoadBalancerItem, collections::CollectBTree as _, steering::Choice};
+use mcdns_model::{ClusterName, LoadBalancerItem, collections::CollectBTree as _};
 
 use super::{Context, compute::ComputedRecord};
 use crate::{
     adapters::Workload,
     store::{IfDown, Lookup, host_names},
+    traffic::ClusterResult,
 };
 
 /// Whether a record has addresses in a view. Within one namespace, a name that several records ask for goes to the one
@@ -33,22 +34,23 @@ impl<'a> Context<'a> {
     /// Classifies a record whose targets have been chosen.
     pub(super) fn presence(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Presence {
         let clusters = &computed.traffic.clusters;
-        let is_inside = |cluster| match workload.export_in(cluster) {
+        let is_inside = |cluster: &ClusterName| match workload.export_in(cluster) {
             Lookup::Found(export) => self.model.has_any(cluster, export.addresses) == Some(true),
             _ => false,
         };
+        let has_address = |one: &ClusterResult| match one.pool.unready_endpoints() {
+            Some(_) => is_inside(one.name()),
+            None => !one.load_balancer.addresses.is_empty(),
+        };
         if self.model.view.is_none()
-            || clusters.iter().any(|one| match one.choice {
-                Choice::NoReadyEndpoint { .. } => is_inside(one.name()),
-                _ => !one.load_balancer.addresses.is_empty(),
-            })
+            || clusters.iter().any(has_address)
             || computed.traffic.general.pools.iter().any(|pool| !pool.targets.is_empty())
         {
             Presence::Present
         } else if clusters.iter().flat_map(|one| &one.load_balancer.targets).any(|target| self.model.is_unread(target))
         {
             Presence::Unresolved
-        } else if clusters.iter().any(|one| one.choice == Choice::NotPlaced) {
+        } else if clusters.iter().any(|one| !one.is_placed()) {
             Presence::Elsewhere
         } else {
             Presence::Empty

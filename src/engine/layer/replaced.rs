@@ -13,7 +13,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
     check::{Diagnostic, Reason, Severity},
     collections::SortedMap,
-    health::Participation,
+    health::ClusterPhase,
     shared::Recent,
 };
 
@@ -91,7 +91,7 @@ impl LayerScope {
             }
             let Resolved { items: written, followed, .. } = model.resolve(cluster, export.addresses, IfDown::Local);
             if let Some(is_in_view) = model.has_any(cluster, export.addresses) {
-                can_serve |= is_in_view && export.has_ready_backend() && state.participation == Participation::Counted;
+                can_serve |= is_in_view && export.has_ready_backend() && state.phase == ClusterPhase::Ready;
                 if is_in_view {
                     working.push((cluster.clone(), Box::from(&*written)));
                 }

@@ -27,7 +27,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 use mcdns_model::{
     RecordId, Timestamp,
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    steering::{Choice, Target},
+    steering::Target,
 };
 
 use super::{
@@ -164,7 +164,7 @@ impl Context<'_> {
         if !refused.is_empty() {
             names = names.expand().filter(|name| !refused.contains(name)).collect();
         }
-        let ready = computed.traffic.clusters.iter().filter(|one| one.choice == Choice::Ready);
+        let ready = computed.traffic.clusters.iter().filter(|one| one.state().is_working());
         let known = if may_end {
             ready.flat_map(|one| one.load_balancer.addresses.iter().copied()).collect_btree()
         } else {
@@ -186,11 +186,9 @@ impl Context<'_> {
         let mut hosts = BTreeSet::new();
         let mut affected = SortedSet::new();
         for one in clusters {
-            let matters = match one.choice {
-                // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.
-                Choice::Withdrawn | Choice::NoReadyEndpoint { .. } => !has_ready_cluster,
-                choice => choice.is_used() || choice == Choice::NoAddress,
-            };
+            // If no ready cluster has addresses, the last known ones stay in use, and may include this cluster's.
+            let is_reserve = one.state().is_withdrawn() || one.pool.unready_endpoints().is_some();
+            let matters = one.state().is_eligible() || one.lacks_only_addresses() || is_reserve && !has_ready_cluster;
             if !matters {
                 continue;
             }
@@ -208,7 +206,8 @@ impl Context<'_> {
             0 => String::new(),
             more => format!(" (nor for {more} more)"),
         };
-        let has_addresses = clusters.iter().any(|one| one.choice.is_used() && !one.load_balancer.addresses.is_empty());
+        let has_addresses =
+            clusters.iter().any(|one| one.state().is_eligible() && !one.load_balancer.addresses.is_empty());
         let names = if has_addresses && !computed.traffic.is_all_down() {
             affected.into_iter().flat_map(|cluster| self.names_of(computed, cluster)).collect()
         } else {

@@ -14,7 +14,7 @@ use mcdns_model::compat::{HealthCheck, TrafficPolicy};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     collections::{CollectBTree as _, SortedMap},
-    steering::{Choice, ClusterTarget, LoadBalancer, Target},
+    steering::{ClusterTarget, LoadBalancer, Target},
     traffic::{AddedField, AddressVerdict, ClientRule, Decider, Decision, Drain, HealthView, ReadyEndpoints, Removal},
 };
 use mcdns_plan::WantedName;
@@ -239,10 +239,10 @@ impl ServedView<'_> {
         failed.extend(self.layers.target_history().former(&record, &computed));
         let traffic = &computed.traffic;
         for one in &traffic.clusters {
-            let down = match (one.choice, workload.export_in(one.name())) {
-                (Choice::Withdrawn, _) => one.load_balancer.clone(),
+            let down = match workload.export_in(one.name()) {
+                _ if one.state().is_withdrawn() => one.load_balancer.clone(),
                 // With `whenNone: Deny`, the evaluation has no load balancer for such a cluster.
-                (Choice::NoReadyEndpoint { .. }, Lookup::Found(export)) => {
+                Lookup::Found(export) if one.pool.unready_endpoints().is_some() => {
                     let items = model.resolve(one.name(), export.addresses, IfDown::Local).items;
                     LoadBalancer::new(&items, &model.host_addresses, loopback, None).unwrap_or_default()
                 }

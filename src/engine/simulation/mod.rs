@@ -16,7 +16,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     health::Health,
     level_label,
-    steering::{Choice, TargetProblem},
+    steering::TargetProblem,
     traffic::{AddressVerdict, Drain, Family, Pool, ProbeResult},
 };
 
@@ -452,8 +452,8 @@ fn answering_pools(whole: &Evaluation, parts: &[&AudienceResult], at: &Coverage)
     let is_up = |pool: &Pool| {
         let index = whole.general.pools.iter().position(|other| other.name == pool.name);
         let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
-        index.is_some_and(|index| whole.choice(index) == Choice::Ready)
-            || pool.is_kept_by_check
+        let state = index.map(|index| whole.outcome(index).state);
+        state.is_some_and(|state| state.is_working() || state == mcdns_model::traffic::PoolState::KeptByCheck)
             || pool.addresses().iter().any(passes)
     };
     let mut answers = SortedMap::new();

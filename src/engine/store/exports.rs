@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, collections::SortedMap, export::Export,
-    traffic::Exclusion,
+    traffic::PoolState,
 };
 
 /// An export with the object that it was derived from.
@@ -65,12 +65,12 @@ pub(crate) enum UnusedAddresses {
 
 impl SharedHost {
     /// Returns why the host has no export in a cluster.
-    pub(crate) fn exclusion_of(&self, cluster: &ClusterName) -> Exclusion {
+    pub(crate) fn state_without_export(&self, cluster: &ClusterName) -> PoolState {
         let mut reasons = self.members.values().filter_map(|unused| unused.get(cluster));
         if reasons.clone().any(|reason| *reason == UnusedAddresses::Private) {
-            return Exclusion::Private;
+            return PoolState::PrivateAddresses;
         }
-        if reasons.next().is_some() { Exclusion::NotSupplied } else { Exclusion::Absent }
+        if reasons.next().is_some() { PoolState::NotSupplied } else { PoolState::Absent }
     }
 }
 

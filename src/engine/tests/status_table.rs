@@ -65,9 +65,9 @@ fn status_of_a_service_record(#[case] observed: Vec<Observation>, #[case] allow:
 }
 
 #[rstest]
-#[case::no_service(vec![], "object not found, or its labels do not match memberSelector")]
+#[case::no_service(vec![], "the object is missing, or its labels do not match memberSelector")]
 #[case::no_endpoints_in_one(
-    vec![service_alone("c1", &["10.0.0.1"])], "no endpoints, or no EndpointSlice matches memberSelector; object not found, or its labels do not match memberSelector"
+    vec![service_alone("c1", &["10.0.0.1"])], "no endpoint is ready, because there are no endpoints, or no EndpointSlice matches memberSelector; the object is missing, or its labels do not match memberSelector"
 )]
 #[case::none_is_ready_in_either(
     vec![

@@ -27,8 +27,8 @@ use super::{
     clusters::ClusterResult,
     drains::{DrainState, RecordDrains},
     evaluation::Evaluation,
+    outcome::Decided,
     policies::GoverningPolicy,
-    pools::ClusterPool,
 };
 use crate::adapters::{NameClaim, Names, Workload};
 
@@ -95,8 +95,10 @@ impl<'a> Evaluator<'a> {
             kept_failing: verdicts.kept_failing,
             drains: drains.results(key, &general, &by_rule),
             drain_ttl: drains.ttl_limit(),
-            left_out: clusters.iter().filter_map(ClusterPool::left_out).collect(),
-            clusters: ClusterResult::all(clusters, general.best_cluster, &general.pools, &published),
+            clusters: ClusterResult::all(
+                clusters,
+                Decided { general: &general, health: &health, published: &published },
+            ),
             general,
             by_rule,
             by_cluster,

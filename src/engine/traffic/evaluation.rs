@@ -14,10 +14,10 @@ use mcdns_model::{
     ClusterName, NamespacedName, Timestamp,
     check::{Diagnostic, Reason, Severity},
     collections::{SortedMap, StableSort as _},
-    steering::{Choice, Terms},
+    steering::Terms,
     traffic::{
         BestCluster, CheckPolicy, Decision, DrainEffect, Failback, Family, FamilyDecision, HealthView, Pool,
-        PoolDecision, Probe,
+        PoolDecision, PoolState, Probe,
     },
 };
 
@@ -72,8 +72,6 @@ pub(crate) struct Evaluation {
     pub(crate) drain_ttl: Option<Ttl>,
     /// What statuses and explanations say about each cluster, by name.
     pub(crate) clusters: Vec<ClusterResult>,
-    /// The pools that a shared host name leaves out, each with its reason. No decision considers them.
-    pub(crate) left_out: Vec<Pool>,
     /// The first result of [`Evaluation::host_rrsets`], with its TTL.
     pub(super) host_rrsets: OnceLock<(Ttl, Arc<[Rrset]>)>,
 }
@@ -118,12 +116,7 @@ impl Evaluation {
 
     /// Whether the last known targets stay in use because every cluster that has any is unready.
     pub(crate) fn is_all_down(&self) -> bool {
-        self.clusters.iter().any(|one| one.choice == Choice::KeptAllDown)
-    }
-
-    /// Returns what statuses say about a pool.
-    pub(crate) fn choice(&self, index: usize) -> Choice {
-        self.general.best_cluster.choice(&self.general.pools[index], self.published.pools[index].removal.as_ref())
+        self.clusters.iter().any(|one| one.state() == PoolState::AllClustersUnready)
     }
 
     /// Returns the limit that the record's pools put on the TTL.
@@ -137,9 +130,10 @@ impl Evaluation {
     /// Whether a pool is a standby that has no endpoints until a person promotes it.
     pub(crate) fn is_passive(&self, pool: &Pool) -> bool {
         let decided = self.general.own().pools.iter();
+        let is_empty = |one: &ClusterResult| one.state() == PoolState::NoEndpoints && one.pool.phase.is_ready();
         self.general.policy.failover.failback == Failback::Manual
             && decided.filter(|one| one.is_live()).any(|one| one.tier < pool.tier)
-            && self.clusters.iter().any(|one| *one.name() == pool.name && one.is_empty)
+            && self.clusters.iter().any(|one| *one.name() == pool.name && is_empty(one))
     }
 
     /// Returns a note for each [passive](Self::is_passive) pool.

@@ -14,7 +14,8 @@
 //! | `audience.rs`, `client_rules.rs` | the decision for all clients, for a client rule, or for one cluster |
 //! | `health.rs` | the verdicts and active tiers at this server |
 //! | `failback/` | the delays and pins that keep traffic on a later tier |
-//! | `evaluation.rs`, `clusters.rs` | the result, and what statuses say about each cluster |
+//! | `evaluation.rs`, `clusters.rs` | the result for the record, and for each cluster |
+//! | `outcome.rs`, `missing.rs` | whether each pool is in an answer, and why |
 //! | `names.rs`, `shares.rs` | the answers and traffic shares that a decision gives at each name |
 //! | `remaining.rs` | the addresses of a removed pool that others still serve |
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
@@ -30,7 +31,9 @@ mod failback;
 mod health;
 mod implied;
 mod input;
+mod missing;
 mod names;
+mod outcome;
 mod policies;
 mod pools;
 mod probes;
@@ -59,6 +62,7 @@ pub(crate) use self::{
     failback::{WorkloadFailback, is_known_pool},
     health::probes_of,
     names::{Coverage, merge_addresses},
+    outcome::Outcome,
     pools::min_endpoints,
     probes::MEMBER_LANE,
     remaining::remaining_addresses,

@@ -11,7 +11,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::SourceKind,
     export::{EndpointCount, Export},
-    health::Participation,
+    health::ClusterPhase,
     level_label,
     report::UnknownList,
     steering::{ClusterTarget, LoadBalancer, Loopback, Target},
@@ -32,8 +32,6 @@ use crate::{
 pub(super) struct ClusterPool {
     pub(super) pool: Pool,
     pub(super) load_balancer: LoadBalancer,
-    /// Whether the object has an address, even if the pool is excluded.
-    pub(super) has_address: bool,
     /// Whether statuses and explanations list the cluster.
     pub(super) is_listed: bool,
     /// Whether the decision considers the pool.
@@ -60,13 +58,6 @@ pub(super) struct Candidates {
     pub(super) is_partial: bool,
     /// When the next pool exceeds `maxStale`.
     pub(super) next_expiry: Option<Timestamp>,
-}
-
-impl ClusterPool {
-    /// Returns the pool if a shared host name leaves it out.
-    pub(super) fn left_out(&self) -> Option<Pool> {
-        matches!(self.pool.exclusion, Some(Exclusion::Private | Exclusion::NotSupplied)).then(|| self.pool.clone())
-    }
 }
 
 impl Candidates {
@@ -100,11 +91,13 @@ impl<'a> Evaluator<'a> {
             } else {
                 Err(Exclusion::NotPlaced)
             };
-            let has_address = export.as_ref().is_ok_and(|export| !export.addresses.is_empty());
-            let (pool, load_balancer) = self.cluster_pool(workload, rules, name, state, export);
+            let (mut pool, load_balancer) = self.cluster_pool(workload, rules, name, state, export.as_ref());
+            if let Some(exclusion) = pool.exclusion {
+                pool.missing = self.why_missing(workload, name, exclusion, export.as_ref().ok());
+            }
             let is_own = own.contains(name);
             let is_candidate = pool.exclusion != Some(Exclusion::NotPlaced) && (is_own || follows_placement);
-            pools.push(ClusterPool { pool, load_balancer, has_address, is_listed: is_own || lists_all, is_candidate });
+            pools.push(ClusterPool { pool, load_balancer, is_listed: is_own || lists_all, is_candidate });
         }
         pools
     }
@@ -115,19 +108,16 @@ impl<'a> Evaluator<'a> {
         rules: &Rules<'_>,
         name: &ClusterName,
         state: &ClusterState,
-        export: Result<Export<&[LoadBalancerItem]>, Exclusion>,
+        export: Result<&Export<&[LoadBalancerItem]>, &Exclusion>,
     ) -> (Pool, LoadBalancer) {
         let location = Location {
             cluster: name.clone(),
             region: state.locality.region.clone(),
             availability_zones: state.locality.availability_zones.clone(),
         };
-        let pool = if rules.check.is_some() {
-            Pool::new(location, state.unchecked_participation)
-        } else {
-            Pool { is_kept_by_check: state.is_kept_by_check(), ..Pool::new(location, state.participation) }
-        };
-        let (resolved, backends) = match export.and_then(|export| self.follow_export(workload, rules, &export)) {
+        let pool = Pool::new(location, state.phase);
+        let followed = export.map_err(|exclusion| *exclusion).and_then(|one| self.follow_export(workload, rules, one));
+        let (resolved, backends) = match followed {
             Ok(found) => found,
             Err(exclusion) => return (pool.excluded(exclusion), LoadBalancer::default()),
         };
@@ -306,7 +296,7 @@ impl<'a> Evaluator<'a> {
             targets,
             exclusion,
             weight: policy.weights.as_ref().map_or(1, |weights| weights.of_external(target)),
-            ..Pool::new(Location { cluster: name.clone(), region, availability_zones }, Participation::Counted)
+            ..Pool::new(Location { cluster: name.clone(), region, availability_zones }, ClusterPhase::Ready)
         }
     }
 
@@ -319,7 +309,7 @@ impl<'a> Evaluator<'a> {
             let Some(name) = list.member() else { return Some((0, false)) };
             let state = self.facts.clusters().states.get(name)?;
             // Without a health check, a withdrawn cluster gets no traffic, so its unknown targets do not matter.
-            if state.participation == Participation::Withdrawn && policy.health_check.is_none() {
+            if state.phase.is_withdrawn() && policy.health_check.is_none() {
                 return None;
             }
             // Without Nodes the region may be unknown, and with it the client rule and the tier.
@@ -379,7 +369,7 @@ fn export_in<'a>(
 ) -> Result<Export<&'a [LoadBalancerItem]>, Exclusion> {
     match workload.export_in(cluster) {
         Lookup::Found(export) => Ok(export),
-        Lookup::Absent => Err(workload.shared_host().map_or(Exclusion::Absent, |host| host.exclusion_of(cluster))),
+        Lookup::Absent => Err(Exclusion::Absent),
         Lookup::Unread => export_from_status(workload, reported, cluster).ok_or(Exclusion::Unobserved),
     }
 }

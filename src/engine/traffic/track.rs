@@ -15,8 +15,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
     check::{Cause, Diagnostic, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    steering::Choice,
-    traffic::{AddressVerdict, CheckPolicy, Family, HealthView, NameAnswers, Probe, Protocol, ReadyEndpoints},
+    traffic::{AddressVerdict, CheckPolicy, Family, HealthView, NameAnswers, Pool, Probe, Protocol, ReadyEndpoints},
 };
 
 use super::{
@@ -172,10 +171,10 @@ impl AudienceResult {
 
 impl Evaluation {
     fn must_persist(&self) -> bool {
-        let is_stale = |choice| matches!(choice, Choice::Withdrawn | Choice::KeptAllDown);
+        let is_stale = |pool: &Pool| pool.phase.is_unready() && !pool.targets.is_empty();
         self.health.addresses.values().any(|one| matches!(one, AddressVerdict::Failing | AddressVerdict::Pending))
             || self.health.has_delays()
-            || self.check.is_some() && (0..self.general.pools.len()).any(|index| is_stale(self.choice(index)))
+            || self.check.is_some() && self.general.pools.iter().any(is_stale)
     }
 }
 

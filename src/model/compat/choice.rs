@@ -4,19 +4,112 @@
 //! the program uses directly.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
+    fmt,
     net::IpAddr,
     sync::Arc,
 };
 
 use mcdns_dns::Ttl;
 
+use super::Participation;
 use crate::{
     ClusterName, HostAddressesFact, LoadBalancerItem,
-    health::Participation,
-    steering::{Choice, LoadBalancer, Loopback, Target, TargetProblem},
-    traffic::{Backends, BestCluster, Decider, Exclusion, HealthView, Location, Policy, Pool},
+    steering::{LoadBalancer, Loopback, Target, TargetProblem, Terms},
+    traffic::{Backends, BestCluster, Decider, Exclusion, HealthView, Location, Policy, Pool, PoolState},
 };
+
+/// Whether a cluster's addresses are used, with the reason.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Choice {
+    /// Used: Ready.
+    Ready,
+    /// Used: unready, but in its grace period.
+    KeptInGrace,
+    /// Used: unready, but so is every cluster that has addresses.
+    KeptAllDown,
+    /// Not used: unready, and its grace period is over.
+    Withdrawn,
+    /// Not used: a person has cordoned the cluster.
+    Cordoned,
+    /// Not used: the federated object is not placed there.
+    NotPlaced,
+    /// Not used: nothing is known about the member.
+    Unobserved,
+    /// Not used: no such object there.
+    Absent,
+    /// Not used: no backend is ready.
+    NoReadyEndpoint {
+        /// How many there are.
+        endpoints: usize,
+    },
+    /// Not used: the object has no load balancer yet.
+    NoLoadBalancer,
+    /// Not used: no target of the load balancer has an address.
+    NoAddress,
+}
+
+impl Choice {
+    /// True if the cluster's addresses are in the answers.
+    pub fn is_used(self) -> bool {
+        matches!(self, Self::Ready | Self::KeptInGrace | Self::KeptAllDown)
+    }
+}
+
+impl Choice {
+    /// Says why the addresses are or are not used.
+    pub fn describe(self, terms: Terms) -> Cow<'static, str> {
+        let text = match (self, terms) {
+            (Self::Ready, _) => "the cluster is Ready",
+            (Self::KeptInGrace, _) => "the cluster is unready, but kept during the grace period",
+            (Self::KeptAllDown, _) => "every cluster with targets is unready, so the last known targets stay",
+            (Self::Withdrawn, _) => "the cluster is unready and the grace period is over",
+            (Self::Cordoned, _) => "the cluster is cordoned",
+            (Self::NotPlaced, _) => "not placed in this cluster",
+            (Self::Unobserved, _) => "the member is not observed",
+            (Self::Absent, Terms::RecordObject) => "object not found, or its labels do not match memberSelector",
+            (Self::Absent, Terms::Workload) => "no enabled source has found it in this cluster",
+            (Self::NoReadyEndpoint { endpoints: 0 }, Terms::RecordObject) => {
+                "no endpoints, or no EndpointSlice matches memberSelector"
+            }
+            (Self::NoReadyEndpoint { endpoints: 0 }, Terms::Workload) => "no endpoints",
+            (Self::NoReadyEndpoint { endpoints: 1 }, _) => "the only endpoint is not ready",
+            (Self::NoReadyEndpoint { endpoints }, _) => {
+                return format!("none of {endpoints} endpoints is ready").into();
+            }
+            (Self::NoLoadBalancer, Terms::RecordObject) => "no usable load balancer",
+            (Self::NoLoadBalancer, Terms::Workload) => "the object has no usable address",
+            (Self::NoAddress, _) => "no target of the load balancer has an address",
+        };
+        text.into()
+    }
+}
+
+impl fmt::Display for Choice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.describe(Terms::RecordObject))
+    }
+}
+
+impl Choice {
+    /// Converts the state of a pool. This type prefers an exclusion to the outage of a cluster.
+    fn of(state: PoolState, pool: &Pool) -> Self {
+        match (pool.exclusion, state) {
+            (Some(Exclusion::NotPlaced), _) => Self::NotPlaced,
+            (Some(Exclusion::Unobserved), _) => Self::Unobserved,
+            (Some(Exclusion::Absent), _) => Self::Absent,
+            (Some(Exclusion::NoReadyEndpoint { endpoints }), _) => Self::NoReadyEndpoint { endpoints },
+            (Some(Exclusion::NoLoadBalancer), _) => Self::NoLoadBalancer,
+            (Some(Exclusion::NoAddress), _) => Self::NoAddress,
+            (_, PoolState::Cordoned) => Self::Cordoned,
+            (_, PoolState::InGrace | PoolState::KeptByCheck) => Self::KeptInGrace,
+            (_, PoolState::AllClustersUnready) => Self::KeptAllDown,
+            (_, state) if state.is_working() => Self::Ready,
+            _ => Self::Withdrawn,
+        }
+    }
+}
 
 /// One cluster as a record sees it, before the choice.
 #[derive(Debug, Clone)]
@@ -86,7 +179,7 @@ pub fn choose(candidates: &[Candidate<'_>], addresses: &BTreeMap<Arc<str>, HostA
     let mut chosen = Chosen::default();
     for ((pool, decided), load_balancer) in pools.iter().zip(&decision.pools).zip(load_balancers) {
         let LoadBalancer { mut items, targets, addresses, problems, ttl } = load_balancer;
-        let choice = best.choice(pool, decided.removal.as_ref());
+        let choice = Choice::of(PoolState::of(pool, decided.removal.as_ref(), best), pool);
         if choice.is_used() {
             chosen.ttl_limit = chosen.ttl_limit.into_iter().chain(ttl).min();
         } else if choice != Choice::NoAddress {
@@ -101,7 +194,7 @@ pub fn choose(candidates: &[Candidate<'_>], addresses: &BTreeMap<Arc<str>, HostA
 
 impl Candidate<'_> {
     fn to_pool(&self, known: &BTreeMap<Arc<str>, HostAddressesFact>) -> (Pool, LoadBalancer) {
-        let pool = Pool::new(Location { cluster: self.cluster.clone(), ..Location::default() }, self.standing);
+        let pool = Pool::new(Location { cluster: self.cluster.clone(), ..Location::default() }, self.standing.into());
         let exclusion = match self.offer {
             Offer::NotPlaced => Exclusion::NotPlaced,
             Offer::Unobserved => Exclusion::Unobserved,

@@ -8,11 +8,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{ClusterFact, Diagnostic, ExtensionKind, Object, ObjectKey, Observation, convert, released_object};
+use super::{
+    ClusterFact, Diagnostic, ExtensionKind, Object, ObjectKey, Observation, Participation, convert, released_object,
+};
 use crate::{
     ClusterName, Inventory, Locality, MemberFacts, Timestamp,
     collections::SortedMap,
-    health::{Health, Monitor, Participation},
+    health::{Health, Monitor},
 };
 
 /// The entries of all inventories, and the one that counts for each cluster.

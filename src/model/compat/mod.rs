@@ -12,6 +12,7 @@ mod findings;
 mod health;
 mod markers;
 mod objects;
+mod participation;
 mod policies;
 mod pools;
 mod records;
@@ -19,6 +20,6 @@ mod records;
 mod tests;
 
 pub use self::{
-    choice::*, clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, policies::*,
-    pools::*, records::*,
+    choice::*, clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, participation::*,
+    policies::*, pools::*, records::*,
 };

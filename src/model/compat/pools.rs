@@ -5,10 +5,11 @@
 
 use std::{collections::BTreeSet, fmt, net::IpAddr};
 
+use super::Choice;
 use crate::{
     ClusterName,
     collections::CollectBTree as _,
-    steering::{Choice, ClusterTarget, Terms},
+    steering::{ClusterTarget, Terms},
     traffic::{self, Location},
 };
 
@@ -109,7 +110,7 @@ impl Removal {
             Self::Standby => traffic::Removal::Standby,
             Self::Recovering => traffic::Removal::Recovering,
         };
-        successor.describe(terms)
+        successor.describe(traffic::PoolState::Ready, terms)
     }
 }
 

@@ -46,6 +46,35 @@ impl LabelSelector {
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.requirements.iter().all(|requirement| requirement.holds(labels))
     }
+
+    /// Returns the selector in the syntax of `kubectl --selector` and of API queries.
+    #[doc(hidden)]
+    pub fn to_query(&self) -> String {
+        let requirement = |one: &LabelRequirement| {
+            let key = &one.key;
+            let values = one.values.join(",");
+            match one.operator {
+                LabelOperator::In if one.values.len() == 1 => format!("{key}={values}"),
+                LabelOperator::In => format!("{key} in ({values})"),
+                LabelOperator::NotIn => format!("{key} notin ({values})"),
+                LabelOperator::Exists => key.clone(),
+                LabelOperator::DoesNotExist => format!("!{key}"),
+            }
+        };
+        self.requirements.iter().map(requirement).collect::<Vec<_>>().join(",")
+    }
+
+    /// Returns the arguments of `kubectl label` that make an object match.
+    #[doc(hidden)]
+    pub fn label_arguments(&self) -> String {
+        let argument = |one: &LabelRequirement| match one.operator {
+            LabelOperator::In | LabelOperator::Exists => {
+                format!("{}={}", one.key, one.values.first().map_or("true", String::as_str))
+            }
+            LabelOperator::NotIn | LabelOperator::DoesNotExist => format!("{}-", one.key),
+        };
+        self.requirements.iter().map(argument).collect::<Vec<_>>().join(" ")
+    }
 }
 
 impl LabelRequirement {

@@ -4,8 +4,8 @@
 //! Even the worst class is better than a negative answer, which resolvers cache (for 900 seconds with the defaults of
 //! Route 53). A class does not depend on history, so servers with equal inputs agree.
 
-use super::{Exclusion, Pool, Removal};
-use crate::{health::Participation, steering::Choice};
+use super::{Exclusion, Pool};
+use crate::health::ClusterPhase;
 
 /// The class of a pool in one address family, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +41,7 @@ pub enum Backends {
     Empty,
 }
 
-/// What the health check says about a pool in one address family.
+/// What the policy's health check, or else the member's check, says about a pool in one address family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Check {
     /// There is no check, or it cannot run.
@@ -49,6 +49,8 @@ pub(super) enum Check {
     Passing,
     Pending,
     Failing,
+    /// The member's check fails, and the policy's has no result.
+    MemberFailing,
     /// The cluster was last read longer ago than `maxStale`, so its addresses may belong to someone else.
     Expired,
 }
@@ -70,13 +72,12 @@ pub enum BestCluster {
 impl BestCluster {
     /// Returns the best state among these pools.
     pub fn of<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Self {
-        let state = |pool: &Pool| match pool.participation {
+        let state = |pool: &Pool| match pool.phase {
             _ if pool.is_external || pool.exclusion.is_some() || pool.backends.are_down() => Self::None,
-            _ if pool.is_kept_by_check => Self::Ready,
-            Participation::Counted => Self::Ready,
-            Participation::InGrace { .. } => Self::InGrace,
-            Participation::Withdrawn => Self::Withdrawn,
-            Participation::Cordoned => Self::None,
+            ClusterPhase::Ready | ClusterPhase::Returning { .. } | ClusterPhase::KeptByCheck { .. } => Self::Ready,
+            ClusterPhase::InGrace { .. } => Self::InGrace,
+            ClusterPhase::GraceOver | ClusterPhase::CheckFailed => Self::Withdrawn,
+            ClusterPhase::Cordoned => Self::None,
         };
         pools.into_iter().map(state).min().unwrap_or_default()
     }
@@ -85,38 +86,38 @@ impl BestCluster {
     ///
     /// If no cluster is ready, the fault is probably in this server's connectivity, and the order in which the clusters
     /// became unready means nothing. All clusters then count until the last grace period is over.
-    pub(super) fn trusts(self, cluster: Participation) -> bool {
-        cluster != Participation::Withdrawn || self == Self::InGrace
+    fn trusts(self, cluster: ClusterPhase) -> bool {
+        cluster != ClusterPhase::GraceOver || self == Self::InGrace
     }
+}
 
-    /// Returns what statuses say about a pool, given the step of the decision that has removed it, if any.
-    pub fn choice(self, pool: &Pool, removal: Option<&Removal>) -> Choice {
-        let exclusion = match removal {
-            Some(Removal::Ineligible(exclusion)) => Some(*exclusion),
-            _ => pool.exclusion.or(pool.backends.exclusion()),
-        };
-        match (exclusion, pool.participation) {
-            (Some(exclusion), _) => exclusion.into(),
-            (None, Participation::Counted) => Choice::Ready,
-            (None, _) if self != Self::Ready => Choice::KeptAllDown,
-            (None, Participation::InGrace { .. }) => Choice::KeptInGrace,
-            (None, _) => Choice::Withdrawn,
+impl Check {
+    /// Lets the member's check stand in while the policy's check has no result. An address that awaits its first probe
+    /// must pass that itself.
+    pub(super) fn or_of_member(self, cluster: ClusterPhase) -> Self {
+        match (self, cluster) {
+            (Self::None | Self::Pending, ClusterPhase::CheckFailed | ClusterPhase::Returning { .. }) => {
+                Self::MemberFailing
+            }
+            (Self::None, ClusterPhase::KeptByCheck { .. }) => Self::Passing,
+            _ => self,
         }
     }
 }
 
 impl Class {
     /// Returns the class of a pool that is not excluded.
-    pub(super) fn of(backends: Backends, cluster: Participation, best: BestCluster, check: Check) -> Self {
+    pub(super) fn of(backends: Backends, cluster: ClusterPhase, best: BestCluster, check: Check) -> Self {
         use Backends::{Blocked, Empty, Enough, Scarce, Unready};
         let is_up = check == Check::Passing || check == Check::None && best.trusts(cluster);
-        match (backends, cluster) {
-            (Enough, _) if is_up => Self::Healthy,
-            (Scarce(_), _) if is_up => Self::Scarce,
-            (Enough | Scarce(_) | Blocked, Participation::Counted) => Self::Failing,
-            (Enough | Scarce(_) | Blocked, _) if !matches!(check, Check::Failing | Check::Expired) => Self::Unreadable,
-            (Unready(_), Participation::Counted) => Self::Unready,
-            (Empty, Participation::Counted) => Self::Empty,
+        let is_down = matches!(check, Check::Failing | Check::MemberFailing | Check::Expired);
+        match backends {
+            Enough if is_up => Self::Healthy,
+            Scarce(_) if is_up => Self::Scarce,
+            Enough | Scarce(_) | Blocked if cluster.is_ready() => Self::Failing,
+            Enough | Scarce(_) | Blocked if !is_down => Self::Unreadable,
+            Unready(_) if cluster.is_ready() => Self::Unready,
+            Empty if cluster.is_ready() => Self::Empty,
             _ => Self::Lost,
         }
     }
@@ -153,7 +154,7 @@ impl Backends {
         self.are_idle() || self == Self::Blocked
     }
 
-    /// Returns the reason that statuses give for backends that are down.
+    /// Returns the exclusion for backends that are down.
     pub(super) fn exclusion(self) -> Option<Exclusion> {
         match self {
             Self::Enough | Self::Scarce(_) => None,
@@ -171,19 +172,19 @@ mod tests {
     #[test]
     fn each_state_has_its_class() {
         let every = &[Check::None, Check::Passing, Check::Pending, Check::Failing][..];
-        let clusters =
-            [Participation::Counted, Participation::InGrace { until: Timestamp(0) }, Participation::Withdrawn];
+        let down = &[Check::Failing, Check::MemberFailing, Check::Expired][..];
+        let clusters = [ClusterPhase::Ready, ClusterPhase::InGrace { until: Timestamp(0) }, ClusterPhase::GraceOver];
         for (backends, checks, classes) in [
             (Backends::Enough, &[Check::Passing][..], [Healthy, Healthy, Healthy]),
             (Backends::Enough, &[Check::None], [Healthy, Healthy, Unreadable]),
             (Backends::Enough, &[Check::Pending], [Failing, Unreadable, Unreadable]),
-            (Backends::Enough, &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
+            (Backends::Enough, down, [Failing, Lost, Lost]),
             (Backends::Scarce(1), &[Check::Passing], [Scarce, Scarce, Scarce]),
             (Backends::Scarce(1), &[Check::None], [Scarce, Scarce, Unreadable]),
             (Backends::Scarce(1), &[Check::Pending], [Failing, Unreadable, Unreadable]),
-            (Backends::Scarce(1), &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
+            (Backends::Scarce(1), down, [Failing, Lost, Lost]),
             (Backends::Blocked, &every[..3], [Failing, Unreadable, Unreadable]),
-            (Backends::Blocked, &[Check::Failing, Check::Expired], [Failing, Lost, Lost]),
+            (Backends::Blocked, down, [Failing, Lost, Lost]),
             (Backends::Unready(1), every, [Unready, Lost, Lost]),
             (Backends::Empty, every, [Empty, Lost, Lost]),
         ] {
@@ -196,7 +197,7 @@ mod tests {
 
     #[test]
     fn without_a_ready_cluster_all_share_the_last_grace_period() {
-        let class = |best| Class::of(Backends::Enough, Participation::Withdrawn, best, Check::None);
+        let class = |best| Class::of(Backends::Enough, ClusterPhase::GraceOver, best, Check::None);
         let states = [BestCluster::Ready, BestCluster::InGrace, BestCluster::Withdrawn];
         assert_eq!(states.map(class), [Unreadable, Healthy, Unreadable]);
     }

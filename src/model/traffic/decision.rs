@@ -16,8 +16,7 @@ use super::{
 use crate::{
     ClusterName,
     collections::{CollectBTree as _, SortedMap},
-    health::Participation,
-    steering::{Choice, Terms},
+    health::ClusterPhase,
 };
 
 /// The inputs of a [`Decision`] that are the same at every server.
@@ -262,7 +261,7 @@ fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
     }
 }
 
-/// Returns what the check says about the addresses that a pool has in one family.
+/// Returns what the policy's check says about the addresses that a pool has in one family.
 fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
     let view = match view {
         Some(view) if pool.is_probed() => view,
@@ -443,9 +442,9 @@ impl PoolDecision {
         if !family.may_be_in(pool) {
             return None;
         }
-        let check = check_of(pool, family, view);
+        let check = check_of(pool, family, view).or_of_member(pool.phase);
         let is_candidate = pool.exclusion.is_none() && family.is_in(pool);
-        let class = is_candidate.then(|| Class::of(pool.backends, pool.participation, best, check));
+        let class = is_candidate.then(|| Class::of(pool.backends, pool.phase, best, check));
         let removal = match check {
             _ if let Some(exclusion) = pool.exclusion.or(pool.backends.exclusion()) => {
                 Some(Removal::Ineligible(exclusion))
@@ -453,7 +452,7 @@ impl PoolDecision {
             _ if class.map(Class::coarse) == Some(Class::Healthy) => None,
             Check::Expired => Some(Removal::Expired),
             Check::Failing => Some(Removal::Failing),
-            Check::Pending if pool.participation != Participation::Withdrawn || best != BestCluster::Ready => {
+            Check::Pending if pool.phase != ClusterPhase::GraceOver || best != BestCluster::Ready => {
                 Some(Removal::Pending)
             }
             _ => Some(Removal::Ineligible(Exclusion::Withdrawn)),
@@ -472,7 +471,12 @@ impl PoolDecision {
 
     /// Whether the pool is in the answer because it is healthy, and not for lack of a better one.
     pub fn is_serving(&self) -> bool {
-        self.is_live() && self.class.map(Class::coarse) == Some(Class::Healthy)
+        self.is_live() && self.is_healthy()
+    }
+
+    /// Whether the pool is in the best class, whatever later steps have made of it.
+    pub fn is_healthy(&self) -> bool {
+        self.class.map(Class::coarse) == Some(Class::Healthy)
     }
 
     /// Whether the pool is in the names of its region and availability zones.
@@ -520,25 +524,5 @@ impl HealthView {
                 self.addresses.extend(held.into_iter().map(|address| (*address, AddressVerdict::Passing)));
             }
         }
-    }
-}
-
-impl Removal {
-    /// Says why the pool is not in an answer.
-    pub fn describe(&self, terms: Terms) -> String {
-        let text = match self {
-            Self::Ineligible(exclusion) => return Choice::from(*exclusion).describe(terms).into_owned(),
-            Self::Expired => "the cluster was last read longer ago than healthCheck.maxStale",
-            Self::Failing => "it fails its health check",
-            Self::Pending => "it has not passed its first health check yet",
-            Self::Drained(None) => "it is drained",
-            Self::Drained(Some(destination)) => return format!("it is drained to {destination}"),
-            Self::Scarce => "it has fewer ready endpoints than readiness.minEndpoints",
-            Self::Weightless { .. } => "its weight is 0",
-            Self::Standby => "a preferred tier is active",
-            Self::Recovering => "it is healthy again, but failover.failbackDelay has not passed",
-            Self::Pinned => "it waits for a manual failback",
-        };
-        text.to_owned()
     }
 }

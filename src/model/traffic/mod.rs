@@ -33,6 +33,7 @@ pub mod failback;
 mod family;
 mod policy;
 mod pool;
+mod state;
 mod tiers;
 mod view;
 
@@ -50,6 +51,7 @@ pub use policy::{
     RecordHealth, Tier, Weights, WhenNone,
 };
 pub use pool::{Exclusion, Location, Pool, ReadyEndpoints, ReportedPool};
+pub use state::{PoolState, Wording};
 pub use tiers::TierState;
 pub use view::HealthView;
 

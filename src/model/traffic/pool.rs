@@ -7,12 +7,12 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::Backends;
+use super::{Backends, PoolState};
 use crate::{
     ClusterName, LoadBalancerItem,
     collections::CollectBTree as _,
-    health::Participation,
-    steering::{Choice, ClusterTarget, LoadBalancer},
+    health::ClusterPhase,
+    steering::{ClusterTarget, LoadBalancer},
 };
 
 /// The addresses that one cluster or external target contributes to a record.
@@ -28,12 +28,12 @@ pub struct Pool {
     pub targets: Vec<ClusterTarget>,
     /// Set if it cannot answer even if all other pools fail. Otherwise it has targets.
     pub exclusion: Option<Exclusion>,
+    /// Why it supplies no address, if that is known more precisely than `exclusion` says. No decision depends on it.
+    pub missing: Option<PoolState>,
     /// Whether its cluster was last read longer ago than `maxStale`.
     pub is_expired: bool,
-    /// The state of its cluster. An external target counts as ready.
-    pub participation: Participation,
-    /// Whether its cluster is unready, but passes the check of the member.
-    pub is_kept_by_check: bool,
+    /// The phase of its cluster. An external target counts as ready.
+    pub phase: ClusterPhase,
     /// What is behind its addresses.
     pub backends: Backends,
     /// The index of its failover tier.
@@ -54,7 +54,7 @@ pub struct Location {
     pub availability_zones: BTreeSet<Box<str>>,
 }
 
-/// Why the state of its cluster or workload keeps a pool out of the answers.
+/// What keeps a pool out of the answers, as far as the decision needs to know. Users see a [`PoolState`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exclusion {
     /// The workload is not placed in the cluster, or has no address in the view.
@@ -63,10 +63,6 @@ pub enum Exclusion {
     Unobserved,
     /// The member has no such object.
     Absent,
-    /// Its addresses are private, and the host name is public. It counts as absent.
-    Private,
-    /// The namespace that holds the host name supplies no address there. It counts as absent.
-    NotSupplied,
     /// No backend is ready.
     NoReadyEndpoint {
         /// How many endpoints there are.
@@ -76,7 +72,7 @@ pub enum Exclusion {
     NoLoadBalancer,
     /// No target of the load balancer has an address.
     NoAddress,
-    /// The cluster is unready, and its grace period is over.
+    /// The cluster's phase keeps it out.
     Withdrawn,
     /// A person has cordoned the cluster.
     Cordoned,
@@ -107,16 +103,16 @@ pub struct ReportedPool {
 impl Pool {
     /// The pool of a cluster, in the first tier and without targets. Continue with [`Pool::excluded`] or
     /// [`Pool::with_load_balancer`].
-    pub fn new(location: Location, participation: Participation) -> Self {
+    pub fn new(location: Location, phase: ClusterPhase) -> Self {
         Self {
             name: location.cluster.clone(),
             is_external: false,
             location,
             targets: Vec::new(),
             exclusion: Some(Exclusion::Absent),
+            missing: None,
             is_expired: false,
-            participation,
-            is_kept_by_check: false,
+            phase,
             backends: Backends::Enough,
             tier: 0,
             weight: 1,
@@ -137,13 +133,13 @@ impl Pool {
         targets: Vec<ClusterTarget>,
         backends: Backends,
     ) -> Self {
-        let exclusion = match self.participation {
-            participation if participation != Participation::Cordoned && !targets.is_empty() => None,
+        let exclusion = match self.phase {
+            phase if phase != ClusterPhase::Cordoned && !targets.is_empty() => None,
             _ if backends.are_down() => backends.exclusion(),
             _ if load_balancer.targets.is_empty() => Some(Exclusion::NoLoadBalancer),
-            Participation::Cordoned => Some(Exclusion::Cordoned),
-            Participation::Withdrawn => Some(Exclusion::Withdrawn),
-            Participation::Counted | Participation::InGrace { .. } => Some(Exclusion::NoAddress),
+            ClusterPhase::Cordoned => Some(Exclusion::Cordoned),
+            phase if phase.is_withdrawn() => Some(Exclusion::Withdrawn),
+            _ => Some(Exclusion::NoAddress),
         };
         Self { targets, exclusion, backends, ..self }
     }
@@ -172,25 +168,18 @@ impl Pool {
         self.targets.iter().flat_map(|target| &target.addresses).copied()
     }
 
+    /// Returns the number of its endpoints if no request reaches a ready one. Behind a hop that is down, that is 0.
+    pub fn unready_endpoints(&self) -> Option<usize> {
+        match self.exclusion.or(self.backends.exclusion()) {
+            Some(Exclusion::NoReadyEndpoint { endpoints }) => Some(endpoints),
+            _ => None,
+        }
+    }
+
     /// Whether the pool's addresses are probed. A cordoned cluster is still probed, so that it can return at once. A
     /// pool whose backends are down is not probed, because a restart would then count as flapping.
     pub fn is_probed(&self) -> bool {
         !self.is_expired && !self.backends.are_down()
-    }
-}
-
-impl From<Exclusion> for Choice {
-    fn from(exclusion: Exclusion) -> Self {
-        match exclusion {
-            Exclusion::NotPlaced => Self::NotPlaced,
-            Exclusion::Unobserved => Self::Unobserved,
-            Exclusion::Absent | Exclusion::Private | Exclusion::NotSupplied => Self::Absent,
-            Exclusion::NoReadyEndpoint { endpoints } => Self::NoReadyEndpoint { endpoints },
-            Exclusion::NoLoadBalancer => Self::NoLoadBalancer,
-            Exclusion::NoAddress => Self::NoAddress,
-            Exclusion::Withdrawn => Self::Withdrawn,
-            Exclusion::Cordoned => Self::Cordoned,
-        }
     }
 }
 

@@ -7,7 +7,7 @@ use mcdns_model::{
     ObjectKey, ResourceKind, Timestamp,
     check::{Cause, Diagnostic, FindingCode, Reason, Severity},
     collections::SortedMap,
-    health::Participation,
+    health::ClusterPhase,
     units::clock_time,
 };
 
@@ -33,16 +33,15 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
         let Some(cluster) = clusters.get(&*name) else { continue };
         let is_unready = finding.code == FindingCode::ClusterUnready;
         let workloads = || served.get(&*name).copied().unwrap_or_default();
-        match cluster.participation {
-            Participation::Cordoned if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
-            Participation::Withdrawn if is_unready => {
+        match cluster.phase {
+            ClusterPhase::Cordoned if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
+            ClusterPhase::Returning { .. } if is_unready => finding.severity = Severity::Error,
+            ClusterPhase::GraceOver | ClusterPhase::CheckFailed if is_unready => {
                 finding.severity = Severity::Error;
                 let cordon = format!("if it will stay down, {}", cordon_advice(name, workloads()));
                 append(finding.help.get_or_insert_default(), &cordon);
             }
-            Participation::InGrace { until }
-                if is_unready && !cluster.is_kept_by_check() && workloads().movable > 0 =>
-            {
+            ClusterPhase::InGrace { until } if is_unready && workloads().movable > 0 => {
                 let traffic = match workloads().movable {
                     1 => "1 workload still gets traffic".to_owned(),
                     count => format!("{count} workloads still get traffic"),

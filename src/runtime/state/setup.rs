@@ -63,6 +63,8 @@ pub struct Setup {
     pub provider_zones: BTreeSet<OwnerName>,
     /// The zones whose provider locates clients itself; also from the settings.
     pub geolocated_zones: BTreeSet<OwnerName>,
+    /// `memberSelector`; also from the settings.
+    pub member_selector: mcdns_model::LabelSelector,
     /// `sources.discovery.ttl`, or `None` for its default; also from the settings.
     pub discovery_ttl: Option<Ttl>,
 }
@@ -87,6 +89,7 @@ impl State {
             views,
             provider_zones,
             geolocated_zones,
+            member_selector,
             discovery_ttl,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
@@ -108,6 +111,7 @@ impl State {
                 .with_discovery_ttl(discovery_ttl.unwrap_or(DEFAULT_TTL))
                 .with_provider_zones(provider_zones)
                 .with_geolocated_zones(geolocated_zones)
+                .with_member_selector(member_selector)
                 .with_signed_zones(signed)
                 .with_dynamic_records(dynamic_records)
                 .with_views(&views),

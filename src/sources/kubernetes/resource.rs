@@ -1,6 +1,6 @@
 //! Builds the API paths and selectors of the resources to watch.
 
-use mcdns_model::{LabelOperator, LabelSelector, ResourceKind};
+use mcdns_model::{LabelSelector, ResourceKind};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::member_spec::ConnectionSettings;
@@ -64,7 +64,7 @@ pub(super) fn secrets(system_namespace: &str) -> Resource {
 /// The resources of a member.
 pub(super) fn of_member(selector: &LabelSelector) -> Vec<Subscription> {
     let subscribe = |row: &'static ResourceType| {
-        let labels = if row.location == Location::Member { label_query(selector) } else { String::new() };
+        let labels = if row.location == Location::Member { selector.to_query() } else { String::new() };
         (row, Resource { labels, ..request(row, None) })
     };
     RESOURCES.iter().filter(|row| !row.is_in_host()).map(subscribe).collect()
@@ -79,7 +79,7 @@ pub(super) fn of_discovery(
     let subscribe = |DiscoveryResource { resource: row, selector }: &DiscoveryResource| {
         let name = format!("{DISCOVERY_PREFIX}{}", row.watch_name);
         let request = request(row, (row.location == Location::SystemNamespace).then_some(system_namespace));
-        (*row, Resource { name, labels: label_query(selector), ..request })
+        (*row, Resource { name, labels: selector.to_query(), ..request })
     };
     resources.iter().filter(|one| is_here(one.resource)).map(subscribe).collect()
 }
@@ -128,21 +128,6 @@ fn request(row: &ResourceType, namespace: Option<&str>) -> Resource {
     }
 }
 
-/// A label selector in the form of a query.
-fn label_query(selector: &LabelSelector) -> String {
-    let requirement = |one: &mcdns_model::LabelRequirement| {
-        let (key, values) = (&one.key, one.values.join(","));
-        match one.operator {
-            LabelOperator::In if one.values.len() == 1 => format!("{key}={values}"),
-            LabelOperator::In => format!("{key} in ({values})"),
-            LabelOperator::NotIn => format!("{key} notin ({values})"),
-            LabelOperator::Exists => key.clone(),
-            LabelOperator::DoesNotExist => format!("!{key}"),
-        }
-    };
-    selector.requirements.iter().map(requirement).collect::<Vec<_>>().join(",")
-}
-
 /// Percent-encodes all but the unreserved characters (RFC 3986 section 2.3), for a path segment or a query value.
 pub(crate) fn escape(text: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -151,7 +136,7 @@ pub(crate) fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_model::LabelRequirement;
+    use mcdns_model::{LabelOperator, LabelRequirement};
 
     use super::*;
 
@@ -171,7 +156,7 @@ mod tests {
                 one("y", LabelOperator::DoesNotExist, &[]),
             ],
         };
-        assert_eq!(label_query(&selector), "kubefed.io/managed=true,tier in (a,b),old notin (c),x,!y");
+        assert_eq!(selector.to_query(), "kubefed.io/managed=true,tier in (a,b),old notin (c),x,!y");
         assert_eq!(escape("a=b,c in (d)"), "a%3Db%2Cc%20in%20%28d%29");
     }
 

@@ -34,7 +34,7 @@ const CORDON: &str = "/api/v1/clusters/c2/cordon";
 const DRAIN: &str = "/api/v1/clusters/c2/drain";
 const RELEASE: &str = "/api/v1/holds/0123456789abcdef/release";
 /// A reason that the host's objects do not contain.
-const REPLICA_REASON: &str = "the only endpoint is not ready";
+const REPLICA_REASON: &str = "no endpoint is ready (0 of 1)";
 
 #[test]
 fn an_action_needs_a_valid_token_with_the_matching_right() {

@@ -177,7 +177,7 @@ items:
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: cluster hamburg is not known to be Ready, and its targets are withdrawn
+    - message: cluster hamburg is not ready, and the grace period is over
       observedGeneration: 0
       reason: ClusterUnready
       status: "True"
@@ -216,8 +216,8 @@ items:
       status: "False"
       type: Conflict
     - message: >-
-        cluster hamburg is not known to be Ready, and its last known targets are kept
-        because every cluster with targets is unready
+        cluster hamburg is not ready, but its last known targets stay because every
+        cluster with targets is unready
       observedGeneration: 0
       reason: ClusterUnready
       status: "True"
@@ -263,7 +263,7 @@ items:
       reason: NoConflict
       status: "False"
       type: Conflict
-    - message: cluster hamburg is not known to be Ready, and its targets are withdrawn
+    - message: cluster hamburg is not ready, and the grace period is over
       observedGeneration: 0
       reason: ClusterUnready
       status: "True"

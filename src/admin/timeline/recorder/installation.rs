@@ -11,7 +11,7 @@ use mcdns_model::{
     ClusterName, Timestamp,
     check::{FindingCode, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
-    health::Participation,
+    health::ClusterPhase,
 };
 use mcdns_runtime::internal::{Problem, ProblemList};
 
@@ -122,7 +122,7 @@ impl Recorder {
     }
 
     fn record_cordon(&mut self, timeline: &mut Timeline, name: &ClusterName, cluster: &ClusterHealth, now: Timestamp) {
-        let is_cordoned = cluster.participation == Participation::Cordoned;
+        let is_cordoned = cluster.phase == ClusterPhase::Cordoned;
         let (kind, summary) = match (is_cordoned, self.unresolved.has(Condition::Cordon, name)) {
             (true, false) => (EntryKind::Cordon, format!("{name} was cordoned")),
             (false, true) => (EntryKind::Uncordon, format!("{name} was uncordoned")),

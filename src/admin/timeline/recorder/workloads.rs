@@ -1,11 +1,11 @@
 //! Adds timeline entries when workloads fail over, fail back, go down and recover.
 
-use mcdns_engine::{PoolFault, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp, collections::CollectBTree as _};
+use mcdns_engine::{PoolHealth, RecordHealth, WorkloadState};
+use mcdns_model::{ClusterName, RecordId, Timestamp, collections::CollectBTree as _, traffic::PoolState};
 
 use super::{Recorder, Subject};
 use crate::{
-    monitor::health::{self, Health, TrackedRecord},
+    monitor::health::{Health, TrackedRecord},
     timeline::{
         Timeline,
         entry::{Entry, EntryKind},
@@ -15,7 +15,7 @@ use crate::{
 /// A change of one record.
 struct Transition {
     kind: EntryKind,
-    cause: &'static str,
+    cause: String,
     pools: Vec<ClusterName>,
 }
 
@@ -71,7 +71,7 @@ impl Recorder {
     ) {
         for Transition { kind, cause, pools } in self.transitions(key, record, before) {
             let entry = Entry {
-                cause: cause.to_owned(),
+                cause,
                 region: health.region_of(&pools),
                 clusters: pools.iter().cloned().collect_btree(),
                 namespaces: [key.name.namespace.clone()].into(),
@@ -98,18 +98,18 @@ impl Recorder {
             WorkloadState::Down => vec![failure(EntryKind::Down, failed())],
             _ if is_reported_down => {
                 let serving = pools().filter(|pool| pool.is_served).map(|pool| pool.name.clone());
-                vec![Transition { kind: EntryKind::Recovered, cause: "", pools: serving.collect() }]
+                vec![Transition { kind: EntryKind::Recovered, cause: String::new(), pools: serving.collect() }]
             }
             _ => {
                 let returned: Vec<_> = pools().filter(|pool| pool.is_served && has_left(pool)).collect();
                 let was_pinned =
-                    |pool: &&PoolHealth| earlier(pool).is_some_and(|one| one.fault == Some(PoolFault::AwaitsFailback));
+                    |pool: &&PoolHealth| earlier(pool).is_some_and(|one| one.fault == Some(PoolState::AwaitsFailback));
                 let failback = Transition {
                     kind: EntryKind::Failback,
                     cause: if returned.iter().any(was_pinned) {
-                        "the wait for a manual failback has ended"
+                        "the wait for a manual failback has ended".to_owned()
                     } else {
-                        ""
+                        String::new()
                     },
                     pools: returned.iter().map(|pool| pool.name.clone()).collect(),
                 };
@@ -126,7 +126,7 @@ fn failure<'a>(kind: EntryKind, pools: impl Iterator<Item = &'a PoolHealth>) -> 
     let worst = pools.iter().filter_map(|pool| pool.fault).min();
     Transition {
         kind,
-        cause: worst.map_or("no cluster is available", health::describe),
+        cause: worst.map_or_else(|| "no cluster has a usable target".to_owned(), |fault| fault.brief().alone()),
         pools: pools.into_iter().map(|pool| pool.name.clone()).collect(),
     }
 }

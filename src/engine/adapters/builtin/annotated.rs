@@ -12,7 +12,7 @@ use mcdns_model::{
     discovery::{
         AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceObject, ServiceType, SourceKind, targets,
     },
-    export::{EndpointCount, Export},
+    export::{EndpointCount, Export, MissingAddress},
     shared::Shared,
 };
 
@@ -56,7 +56,9 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
     // A Service without a selector can exist only to carry a target.
     let has_pods = target.is_none() || details.has_selector;
     let workload = view.workload(WorkloadKind::Service);
+    let has_load_balancer = service.kind == ServiceType::LoadBalancer;
     let template = Export {
+        without_address: if has_load_balancer { MissingAddress::Pending } else { MissingAddress::Other },
         endpoints: if has_pods { view.own_endpoints(service) } else { None },
         ttl: view.ttl(annotations),
         field: "metadata.annotations",

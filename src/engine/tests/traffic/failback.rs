@@ -69,7 +69,7 @@ fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
     assert_eq!((federation.answers(""), federation.content("")), ("b=2".into(), "A 2".into()));
     assert_eq!(federation.content("us"), "A 1 2", "regional names ignore it");
     assert!(federation.endpoints(RecordKind::Service).iter().any(|line| line.ends_with(" 10.0.0.2")));
-    assert_eq!(federation.message(RecordKind::Service, "Degraded"), "a waits for a manual failback");
+    assert_eq!(federation.message(RecordKind::Service, "Degraded"), "a is waiting for a manual failback");
 
     let id = federation.pins()[0].pin.id.clone();
     let text = format!("failed over at 1970-01-01T00:00:00Z, and pin {id} keeps it on b");

@@ -86,7 +86,7 @@ fn an_unready_cluster_stays_while_it_passes_until_max_stale() {
     federation.load(vec![cluster_at("c", "eu/eu1", ConditionStatus::False)]);
     federation.wait_until(3599);
     assert_eq!(federation.content(""), "A 1 2 3");
-    assert!(federation.message(RecordKind::Service, "Degraded").contains("kept while they pass"));
+    assert!(federation.message(RecordKind::Service, "Degraded").contains("but it passes its health check"));
     assert_eq!(federation.status(RecordKind::Service)[3], "c eu/eu1: ");
     assert_eq!(federation.engine.inspect().pools_of(&record()).unwrap().len(), 3);
     for (verdict, expected) in [(AddressVerdict::Unknown, "A 1 2"), (AddressVerdict::Passing, "A 1 2 3")] {

@@ -36,6 +36,18 @@ impl Federation {
         self.edit_cluster(name, |fact| fact.ready = Some(ready));
     }
 
+    fn regain_api_server(&mut self, name: &str) {
+        let ready = Condition { status: ConditionStatus::True, since: self.now, reason: None };
+        self.edit_cluster(name, |fact| fact.ready = Some(ready));
+    }
+
+    /// What `explain` says about a cluster at the global name.
+    fn reason_of(&self, cluster: &str) -> String {
+        let explanation = self.engine.inspect().explain(&level("").parse().expect("a name"));
+        let mut clusters = explanation.record.expect("a record").clusters.into_iter();
+        clusters.find(|one| one.cluster == cluster).expect("a cluster").reason
+    }
+
     fn check_of_a(&self) -> CheckState {
         self.engine.facts().cluster_states().find_map(|(_, state)| state.check.as_ref()).expect("a check").state
     }
@@ -98,6 +110,66 @@ fn the_check_of_a_policy_and_a_cordon_take_precedence() {
     federation.fail(&[]);
     federation.edit_cluster("a", |fact| fact.cordoned = true);
     assert_eq!(federation.content(""), "A 2");
+}
+
+#[test]
+fn a_member_that_fails_its_check_stays_out_when_the_others_become_unreadable() {
+    let mut federation = federation(TWO, Vec::new());
+    federation.annotate("a", "http://10.1.0.1/");
+    federation.lose_api_server("a");
+    federation.fail(&["10.1.0.1"]);
+    federation.lose_api_server("b");
+    for second in [1, 60, 86_400] {
+        federation.wait_until(second);
+        assert_eq!(federation.content(""), "A 2", "after {second} s");
+        assert_eq!(federation.reason_of("a"), "the cluster is not ready, and its check fails");
+    }
+}
+
+#[rstest]
+#[case::failing(&["10.1.0.1"], 1, "A 2")]
+#[case::passing(&[], 600, "A 1 2")]
+fn the_check_of_a_member_stands_in_until_that_of_a_new_policy_has_a_result(
+    #[case] failing: &[&str],
+    #[case] second: i64,
+    #[case] expected: &str,
+) {
+    let mut federation = with_checks();
+    federation.lose_api_server("a");
+    federation.fail(failing);
+    federation.wait_until(second);
+    federation.load(vec![file_policy(checked())]);
+    assert_eq!(federation.content(""), expected);
+    federation.fail(&["10.1.0.1"]);
+    assert_eq!(federation.content(""), "A 1 2");
+}
+
+#[rstest]
+#[case::until_it_passes(&[], 11)]
+#[case::for_one_grace_period(&["10.1.0.1"], 70)]
+fn a_failing_check_keeps_a_member_out_after_its_api_server_returns(#[case] failing: &[&str], #[case] end: i64) {
+    let mut federation = with_checks();
+    federation.lose_api_server("a");
+    federation.fail(&["10.1.0.1"]);
+    federation.wait_until(10);
+    federation.regain_api_server("a");
+    federation.wait_until(end - 1);
+    assert_eq!(federation.content(""), "A 2");
+    assert_eq!(federation.reason_of("a"), "the cluster is Ready again, but its check still fails");
+    assert!(federation.has_problem(Reason::ClusterNotReady) && !federation.has_problem(Reason::ClusterCheckFailing));
+    federation.fail(failing);
+    federation.wait_until(end);
+    assert_eq!(federation.content(""), "A 1 2");
+    assert!(!federation.has_problem(Reason::ClusterNotReady));
+}
+
+#[test]
+fn a_returning_member_answers_if_no_other_can() {
+    let mut federation = with_checks();
+    federation.lose_api_server("b");
+    federation.regain_api_server("a");
+    federation.fail(&["10.1.0.1", "10.1.0.2"]);
+    assert_eq!(federation.content(""), "A 1");
 }
 
 #[test]

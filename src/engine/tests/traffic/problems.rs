@@ -94,7 +94,7 @@ fn each_state_has_its_problem(#[case] states: &str, #[case] plain: &str, #[case]
 #[rstest]
 fn unready_pods_are_named_beside_a_missing_cluster(#[values("lost unready", "cordoned unready")] states: &str) {
     let all = in_state(None, states).engine.inspect().problems();
-    assert!(all.iter().any(|one| one.message.ends_with("; b has no ready endpoint")), "{all:?}");
+    assert!(all.iter().any(|one| one.message.ends_with("; no endpoint is ready in b")), "{all:?}");
 }
 
 #[test]
@@ -102,9 +102,9 @@ fn a_cluster_that_a_policy_counts_on_is_missed() {
     let weighted = |weight| Some(Policy { weights: Some(weights(&[("a", 1), ("b", weight)])), ..policy() });
     assert_eq!([1, 0].map(|weight| problems(&in_state(weighted(weight), "up deleted"))), ["pool-down", ""]);
     let federation = in_state(Some(Policy { failover: tiers("a"), ..policy() }), "up deleted");
-    let message = "no standby is left: b does not have the object, or no source selects it there";
+    let message = "no standby is left: the object is missing in b";
     assert_eq!(federation.message(RecordKind::Service, "Degraded"), message);
-    assert_eq!(in_state(None, "drained+zero up").message(RecordKind::Service, "Degraded"), "a has no ready endpoint");
+    assert_eq!(in_state(None, "drained+zero up").message(RecordKind::Service, "Degraded"), "no endpoint is ready in a");
 }
 
 #[test]

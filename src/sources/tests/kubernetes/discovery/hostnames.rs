@@ -156,7 +156,7 @@ fn a_forgotten_annotation_is_reported_once(
     put_policy(&mut files, policy);
     assert_eq!(problems(&files), [(Reason::HostnameMissing, severity)], "{}", files.findings());
     assert_finding(&files, "metadata.annotations[mcdns.io/hostname]: does not list www.example.com in ohio");
-    assert!(explanation(&files).contains("the Service lacks the name in the annotation"), "{}", explanation(&files));
+    assert!(explanation(&files).contains("mcdns.io/hostname lacks the name"), "{}", explanation(&files));
     files.put(WEB, &labelled(ANNOTATION));
     assert_eq!(problems(&files), []);
 }
@@ -166,7 +166,10 @@ fn a_failover_names_the_forgotten_annotation() {
     let mut files = forgotten_in_ohio(&[]);
     put_policy(&mut files, "failover: {tiers: [{clusters: [ohio]}]}");
     let problems = format!("{:?}", files.engine.inspect().problems());
-    assert!(problems.contains("failed over to paris: ohio lacks the name in the annotation"), "{problems}");
+    assert!(
+        problems.contains("failed over to paris: the annotation mcdns.io/hostname lacks the name in ohio"),
+        "{problems}"
+    );
 }
 
 #[rstest]

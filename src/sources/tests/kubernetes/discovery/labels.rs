@@ -92,7 +92,7 @@ fn only_local_pods_are_counted_and_each_once() {
     files.put("members/ohio/slices.yaml", &slices.join("\n---\n"));
     assert_eq!((&*files.addresses(GLOBAL).concat(), files.is_idle()), ("192.0.2.1", true));
     let explanation = format!("{:?}", files.engine.explain(&OwnerName::parse(GLOBAL).expect("a name")));
-    assert!(explanation.contains("the only endpoint is not ready"), "{explanation}");
+    assert!(explanation.contains("no endpoint is ready (0 of 1)"), "{explanation}");
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn a_host_leaves_the_private_address_out(#[values("Service", "Ingress")] kind: &
     assert!(warnings(&files).contains(&left_out("paris")), "{}", files.findings());
     assert!(files.findings().contains("warning[wrong-object]"), "{}", files.findings());
     let explanation = format!("{:?}", files.engine.explain(&HOST.parse().unwrap()));
-    assert!(explanation.contains("paris has only private addresses, and the host is public"), "{explanation}");
+    assert!(explanation.contains("leaves out the private addresses in cluster paris"), "{explanation}");
     put(&mut files, &format!("paris/{kind}/shop/web"), "192.0.2.2", "");
     assert_eq!(files.addresses(HOST), ["192.0.2.1", "192.0.2.2"]);
     assert_eq!(warnings(&files), [""; 0]);
@@ -154,7 +154,7 @@ fn a_private_primary_is_not_reported_as_missing() {
     put_policy(&mut files, "failover: {tiers: [{clusters: [paris]}]}");
     assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
     let problems = format!("{:?}", files.engine.inspect().problems());
-    assert!(problems.contains("paris has only private addresses"), "{problems}");
+    assert!(problems.contains("leaves out the private addresses in paris"), "{problems}");
 }
 
 #[test]

@@ -224,7 +224,7 @@ fn a_missing_name_has_a_reason() {
     files.wait(1);
     let checksum = files.engine.guard().holds().remove(0).checksum;
     files.engine.release(&checksum, None).expect("a hold");
-    assert_has(&explain(&files, "example.org"), &["has no usable address", "no enabled source has found it in this"]);
+    assert_has(&explain(&files, "example.org"), &["has no address yet", "no enabled source selects it"]);
     assert_has(&explain(&files, "web.shop.galactic.svc.example.org"), &["set sources.discovery.domain"]);
 
     let sources = [SourceKind::Labels].into();

@@ -64,7 +64,7 @@ async fn no_ready_pod(clusters: Clusters) {
         let explanation = format!("{:?}", observer.engine.explain(&name));
         let is_route = mcdns_core::discovery::SourceKind::ROUTES.contains(&clusters.fixture.source);
         assert!(
-            explanation.contains(if is_route { "0 of 2 backend endpoints" } else { "none of 2 endpoints" }),
+            explanation.contains(if is_route { "0 of 2 backend endpoints" } else { "no endpoint is ready (0 of 2)" }),
             "{explanation}"
         );
         clusters.assert_stays(&observer, "web");

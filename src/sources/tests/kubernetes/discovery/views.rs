@@ -138,7 +138,7 @@ fn levels_fall_back_within_a_view_and_do_not_exist_outside_it() {
     put(&mut files, "paris/Service/shop/web", "10.0.0.2", "");
     assert_eq!(at(&files, IN_EU), ["10.0.0.2", ""]);
     let explanation = files.engine.in_view(Some("public")).expect("a view").explain(&owner(GLOBAL));
-    assert!(format!("{explanation:?}").contains("none of its addresses is in view public"), "{explanation:?}");
+    assert!(format!("{explanation:?}").contains("none of its addresses is in this view"), "{explanation:?}");
     put(&mut files, "ohio/Service/shop/web", "192.0.2.1", "");
     assert_eq!(at(&files, IN_EU), ["10.0.0.2".to_owned(), format!("{GLOBAL}.")]);
     assert_eq!(at(&files, GLOBAL), ["10.0.0.2", "192.0.2.1"]);

@@ -68,7 +68,7 @@ fn an_object_stays_public_while_its_only_public_cluster_has_no_address(
     files.wait(AFTER_GRACE);
     expect(&files, "", LOST);
     let explained = format!("{:?}", files.engine.explain(&OwnerName::parse(HOST).expect("a name")));
-    assert!(explained.contains("the host is public, and leaves out private addresses"), "{explained}");
+    assert!(explained.contains("the public host name leaves out the private addresses"), "{explained}");
     put(&mut files, "ohio", (kind, "new"), "10.0.0.1");
     expect(&files, "10.0.0.1 10.0.0.2", "");
 }

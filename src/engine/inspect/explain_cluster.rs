@@ -1,0 +1,81 @@
+//! Explains why one cluster is or is not in the answer at a name.
+
+use mcdns_model::{
+    ResourceKind,
+    traffic::{Location, PoolState},
+};
+
+use super::{ClusterExplanation, Inspector};
+use crate::{
+    adapters::Workload,
+    traffic::{ClusterResult, Evaluation, Outcome},
+};
+
+impl Inspector<'_> {
+    /// Words the outcome of a cluster, and adds the details that help to act on it.
+    pub(super) fn explain_cluster(
+        &self,
+        cluster: &ClusterResult,
+        outcome: &Outcome,
+        workload: Workload<'_>,
+        traffic: &Evaluation,
+    ) -> ClusterExplanation {
+        let mut reason = outcome.describe(traffic.terms, self.subject_of(cluster, workload));
+        for note in self.notes_on(cluster, workload, traffic) {
+            reason = format!("{reason}; {note}");
+        }
+        reason.extend(workload.exporters(cluster.name()).map(|exporters| format!(" ({exporters})")));
+        let site = self.facts.site_of(Some(workload), cluster.name());
+        reason.extend(site.map(|site| format!("; reported by site {site}")));
+        ClusterExplanation {
+            cluster: cluster.name().to_string(),
+            locality: describe_location(&cluster.pool.location),
+            used: outcome.is_used(),
+            targets: if cluster.is_placed() { list_targets(cluster) } else { Vec::new() },
+            reason,
+        }
+    }
+
+    /// Names the object, the namespace, the hops or the endpoints that the cluster's state is about.
+    fn subject_of(&self, cluster: &ClusterResult, workload: Workload<'_>) -> Option<String> {
+        match cluster.state() {
+            PoolState::Absent => workload.expected_object(cluster.name()),
+            PoolState::NotSupplied => workload.shared_host().map(|host| format!("namespace {}", host.namespace)),
+            _ => {
+                let endpoints = cluster.pool.unready_endpoints()?;
+                let count = (endpoints > 0).then(|| format!("0 of {endpoints}"));
+                self.layer.context().down_hops(workload, cluster.name()).or(count)
+            }
+        }
+    }
+
+    /// Returns what does not decide the outcome, but may be worth repairing.
+    fn notes_on(&self, cluster: &ClusterResult, workload: Workload<'_>, traffic: &Evaluation) -> Vec<String> {
+        let mut notes: Vec<String> = cluster.load_balancer.problems.iter().map(ToString::to_string).collect();
+        let member = self.facts.clusters().states.get(cluster.name());
+        let Some(member) = member.filter(|_| cluster.is_placed()) else { return notes };
+        if traffic.check.is_none() && cluster.state().is_working() {
+            notes.extend(member.check_state().map(|check| format!("the member's check is {}", check.as_str())));
+        }
+        // Every discovered name depends on Services.
+        let kinds = workload.member_kinds();
+        notes.extend(member.unreadable_for(if kinds.is_empty() { &[ResourceKind::Service] } else { kinds }));
+        notes
+    }
+}
+
+/// Lists the host names of a cluster's load balancer, followed by all its addresses.
+fn list_targets(cluster: &ClusterResult) -> Vec<String> {
+    let addresses: Vec<String> = cluster.load_balancer.addresses.iter().map(ToString::to_string).collect();
+    let mut targets: Vec<String> = cluster.load_balancer.targets.iter().map(ToString::to_string).collect();
+    targets.retain(|target| !addresses.contains(target));
+    targets.extend(addresses);
+    targets
+}
+
+/// Returns `REGION/AVAILABILITY-ZONES`, with `-` for a part that is missing.
+fn describe_location(location: &Location) -> String {
+    let zones: Vec<&str> = location.availability_zones.iter().map(AsRef::as_ref).collect();
+    let zones = if zones.is_empty() { "-".to_owned() } else { zones.join(",") };
+    format!("{}/{zones}", location.region.as_deref().unwrap_or("-"))
+}

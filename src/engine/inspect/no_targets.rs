@@ -1,0 +1,107 @@
+//! Reports a record that has no usable target, with the advice that fits its reason.
+
+use mcdns_model::{
+    ClusterName, RecordId,
+    check::{Diagnostic, Reason},
+    discovery::UNREADY_ANNOTATION,
+    traffic::{PoolState, WhenNone},
+};
+
+use super::{Inspector, findings::origin_of};
+use crate::{adapters::Workload, layer::RecordState, store::Lookup};
+
+impl Inspector<'_> {
+    /// Returns the finding of a record without a usable target, unless another finding has the reason. With
+    /// `with_wildcards`, it also names the wildcards that answer instead.
+    pub(super) fn no_targets_finding(&self, state: &RecordState, with_wildcards: bool) -> Option<Diagnostic> {
+        let why = state.no_targets.as_deref()?;
+        let key = state.claimant.key();
+        // A pin and a Service of the wrong type have their own findings. But a name that was served must have an error.
+        let was_never_exposed =
+            only_state(state, PoolState::NoExternalAddress).is_some() && !self.layers.target_history().has_any(&key);
+        if was_never_exposed || self.traffic.failbacks().lacks_pinned_pool(&key) {
+            return None;
+        }
+        let mut finding = if let Some(cluster) = only_state(state, PoolState::AddressPending) {
+            pending_finding(&key, cluster)
+        } else if let Some(cluster) = self.first_cluster_if_unmatched(&key) {
+            self.unmatched_finding(&key, &cluster)
+        } else {
+            Diagnostic::new(Reason::NoUsableTarget, why).help(self.general_help(&key, state))
+        };
+        if with_wildcards {
+            let names = state.claims().iter().map(|claim| &claim.name);
+            let covered = names.filter_map(|name| Some(format!("; {} answers for {name}", self.wildcard_over(name)?)));
+            finding.finding.message.extend(covered);
+        }
+        Some(finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key))
+    }
+
+    /// If no cluster of a record object's placement has its Service or Ingress, returns the first of them.
+    fn first_cluster_if_unmatched(&self, key: &RecordId) -> Option<ClusterName> {
+        key.object_key()?;
+        let computed = self.layer.context().compute(key, true)?;
+        let mut placed = computed.traffic.clusters.iter().filter(|one| one.state() != PoolState::NotPlaced).peekable();
+        let first = placed.peek()?.name().clone();
+        placed.all(|one| one.state() == PoolState::Absent).then_some(first)
+    }
+
+    fn unmatched_finding(&self, key: &RecordId, cluster: &ClusterName) -> Diagnostic {
+        let kind = key.workload_kind().as_str();
+        let selector = self.facts.member_selector();
+        if selector.requirements.is_empty() {
+            let finding = Diagnostic::new(Reason::NoUsableTarget, format!("no cluster has the {kind}"));
+            return finding.help(format!("create the {kind} {} in a member", key.name));
+        }
+        let message = format!("no cluster has the {kind} with the label {}", selector.to_query());
+        Diagnostic::new(Reason::NoUsableTarget, message).help(format!(
+            "for each cluster that has it, run `kubectl --context {cluster} -n {} label --overwrite {} {} {}`",
+            key.name.namespace,
+            kind.to_lowercase(),
+            key.name.name,
+            selector.label_arguments()
+        ))
+    }
+
+    fn general_help(&self, key: &RecordId, state: &RecordState) -> String {
+        let Some(first) = state.claims().first() else {
+            return format!("`mcdns explain {}` shows why it has no name", key.name);
+        };
+        if self.traffic.failbacks().pin_in_force(key).is_some() {
+            return format!("promote or repair the pinned cluster; `mcdns explain {}` shows its state", first.name);
+        }
+        let advice = self.layer.model().workload(key).and_then(|workload| self.idle_advice(workload));
+        format!("`mcdns explain {}` shows the reason for each cluster{}", first.name, advice.unwrap_or_default())
+    }
+
+    /// Returns further help for a workload that has a load balancer without a ready endpoint.
+    fn idle_advice(&self, workload: Workload<'_>) -> Option<String> {
+        let idle = workload.clusters().into_iter().filter_map(|cluster| match workload.export_in(cluster) {
+            Lookup::Found(export) if !export.has_ready_backend() && !export.addresses.is_empty() => export.endpoints,
+            _ => None,
+        });
+        let fewest = idle.map(|count| count.total).min()?;
+        if self.layer.context().evaluator().when_none(workload) == WhenNone::Deny {
+            return Some("; to keep the name, set `readiness: {whenNone: Keep}` in a TrafficPolicy".to_owned());
+        }
+        (fewest == 0 && workload.stored_exports().next().is_some())
+            .then(|| format!("; if requests start its Pods, annotate {UNREADY_ANNOTATION}: \"true\""))
+    }
+}
+
+/// If every cluster that has the record's object is in this state, returns the first of them.
+fn only_state(record: &RecordState, state: PoolState) -> Option<&ClusterName> {
+    let mut present = record.usage.pools.iter().filter(|pool| pool.fault != Some(PoolState::Absent)).peekable();
+    let first = &present.peek()?.name;
+    present.all(|pool| pool.fault == Some(state)).then_some(first)
+}
+
+fn pending_finding(key: &RecordId, cluster: &ClusterName) -> Diagnostic {
+    let message = format!("no cluster has a usable target: {}", PoolState::AddressPending.brief().alone());
+    Diagnostic::new(Reason::NoUsableTarget, message).help(format!(
+        "if this lasts, `kubectl describe {} {} -n {}` in {cluster} shows why it gets no address",
+        key.workload_kind().as_str().to_lowercase(),
+        key.name.name,
+        key.name.namespace
+    ))
+}

@@ -1,0 +1,216 @@
+//! The outcome for each cluster and external target of a record: whether it is in the answer, and why.
+//!
+//! Statuses, findings, explanations and the console read this value. None of them derives a reason of its own.
+//!
+//! The *zone's content* is the plain records that transfers and publishers get.
+
+use mcdns_model::{
+    health::ClusterPhase,
+    steering::Terms,
+    traffic::{AddressVerdict, Decision, Failback, HealthView, Pool, PoolDecision, PoolState, Removal, Wording},
+};
+
+use super::{AudienceResult, ClusterResult, Coverage, Evaluation};
+
+/// Whether a pool is in an answer, and why.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Outcome {
+    pub(crate) state: PoolState,
+    effect: Effect,
+}
+
+/// What the decision has made of a pool's state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Effect {
+    /// It is in the answer, as its state allows.
+    Used,
+    /// It is in the answer despite the outage of its cluster, because it passes the policy's health check.
+    UsedByHealthCheck,
+    /// It is in the answer although it is down, because no pool is in a better state.
+    LastResort,
+    /// Its state keeps it out.
+    Excluded,
+    /// A policy or a drain keeps it out.
+    Removed(Removal),
+    /// The name is that of another region or availability zone.
+    OtherLevel,
+}
+
+/// The results that the outcomes of a record's pools are derived from.
+#[derive(Clone, Copy)]
+pub(super) struct Decided<'a> {
+    pub(super) general: &'a AudienceResult,
+    /// This server's verdicts.
+    pub(super) health: &'a HealthView,
+    /// The decision for the zone's content.
+    pub(super) published: &'a Decision,
+}
+
+impl Outcome {
+    /// The outcome of a pool that is in an answer.
+    fn used(state: PoolState, decided: &PoolDecision) -> Self {
+        let effect = if state.is_eligible() {
+            Effect::Used
+        } else if decided.is_healthy() {
+            Effect::UsedByHealthCheck
+        } else {
+            Effect::LastResort
+        };
+        Self { state, effect }
+    }
+
+    /// The outcome of a pool that a step has removed.
+    fn removed(state: PoolState, removal: Removal) -> Self {
+        let effect =
+            if matches!(removal, Removal::Ineligible(_)) { Effect::Excluded } else { Effect::Removed(removal) };
+        Self { state, effect }
+    }
+
+    /// The outcome of a cluster that no decision has considered.
+    pub(super) fn undecided(state: PoolState) -> Self {
+        Self { state, effect: if state.is_eligible() { Effect::Used } else { Effect::Excluded } }
+    }
+
+    /// Whether the pool is in the answer.
+    pub(crate) fn is_used(&self) -> bool {
+        matches!(self.effect, Effect::Used | Effect::UsedByHealthCheck | Effect::LastResort)
+    }
+
+    /// Describes the outcome of a pool that the context names. `subject` names what its state is about.
+    pub(crate) fn describe(&self, terms: Terms, subject: Option<String>) -> String {
+        let subject = subject.map(|subject| format!(" ({subject})")).unwrap_or_default();
+        format!("{}{subject}{}", self.wording(terms).alone(), self.describe_effect(terms))
+    }
+
+    /// Describes the outcome of a pool by name.
+    pub(crate) fn describe_about(&self, pool: &str, terms: Terms) -> String {
+        format!("{}{}", self.wording(terms).about(pool), self.describe_effect(terms))
+    }
+
+    /// What a policy holds against a working pool matters only if it removes the pool, and the effect then says so.
+    fn wording(&self, terms: Terms) -> Wording {
+        if self.state.is_working() { PoolState::Ready.wording(terms) } else { self.state.wording(terms) }
+    }
+
+    fn describe_effect(&self, terms: Terms) -> String {
+        let clause = match &self.effect {
+            Effect::Used | Effect::Excluded => return String::new(),
+            Effect::UsedByHealthCheck => return ", but it passes its health check".to_owned(),
+            Effect::LastResort => return ", but no cluster is in a better state".to_owned(),
+            Effect::OtherLevel => "it is not at this level".to_owned(),
+            Effect::Removed(removal) => removal.describe(self.state, terms),
+        };
+        if self.state.is_working() { format!(", but {clause}") } else { format!("; {clause}") }
+    }
+}
+
+impl Decided<'_> {
+    /// Returns the outcome of a pool at any name in the zone's content.
+    pub(super) fn outcome(self, index: usize) -> Outcome {
+        let decided = &self.published.pools[index];
+        let state = self.state(index);
+        match &decided.removal {
+            Some(removal) if !decided.is_in_levels() => Outcome::removed(state, removal.clone()),
+            _ => Outcome::used(state, decided),
+        }
+    }
+
+    fn state(self, index: usize) -> PoolState {
+        let pool = &self.general.pools[index];
+        match PoolState::of(pool, self.published.pools[index].removal.as_ref(), self.general.best_cluster) {
+            PoolState::Ready if has_failing_address(self.health, pool) => PoolState::HealthCheckFailing,
+            PoolState::Ready => self.general.failback_state(index).unwrap_or(PoolState::Ready),
+            state => state,
+        }
+    }
+}
+
+impl Evaluation {
+    /// Returns the outcome of a pool at any name in the zone's content.
+    pub(crate) fn outcome(&self, index: usize) -> Outcome {
+        Decided { general: &self.general, health: &self.health, published: &self.published }.outcome(index)
+    }
+
+    /// Returns the outcome of a cluster in this server's answers at one name.
+    pub(crate) fn outcome_at(&self, cluster: &ClusterResult, coverage: &Coverage) -> Outcome {
+        let state = cluster.outcome.state;
+        if !coverage.includes(&cluster.pool) {
+            return Outcome { state, effect: if state.is_eligible() { Effect::OtherLevel } else { Effect::Excluded } };
+        }
+        let Some(index) = self.general.pools.iter().position(|pool| pool.name == *cluster.name()) else {
+            return Outcome::undecided(state);
+        };
+        match self.general.removal_at(index, coverage) {
+            None => Outcome::used(state, &self.general.own().pools[index]),
+            Some(removal) => Outcome::removed(self.general.state_after(index, &removal), removal),
+        }
+    }
+
+    /// Whether an address of a pool fails the policy's health check at this server.
+    pub(crate) fn has_failing_address(&self, pool: &Pool) -> bool {
+        has_failing_address(&self.health, pool)
+    }
+}
+
+impl ClusterResult {
+    /// Returns the outcome to report if the cluster has an outage. It is the outage alone if the pool has another
+    /// reason to be out.
+    pub(crate) fn outage(&self) -> Option<Outcome> {
+        if self.outcome.state.is_cluster_outage() {
+            return Some(self.outcome.clone());
+        }
+        self.pool.phase.is_unready().then(|| Outcome::undecided(PoolState::ClusterUnready))
+    }
+
+    /// Returns the outcome of a cluster whose objects were inferred from the record's status, if that has no target for
+    /// it. A status does not say why.
+    pub(crate) fn outcome_without_status(&self) -> Option<Outcome> {
+        let state = match self.pool.phase {
+            ClusterPhase::Cordoned => PoolState::Cordoned,
+            phase if phase.is_unready() => PoolState::ClusterUnready,
+            _ => PoolState::NotInStatus,
+        };
+        (self.outcome.state == PoolState::Absent).then(|| Outcome::undecided(state))
+    }
+}
+
+impl AudienceResult {
+    /// Returns the step that keeps a pool out of all answers at a name.
+    pub(crate) fn removal_at(&self, index: usize, coverage: &Coverage) -> Option<Removal> {
+        if self.answering(coverage).contains(&self.pools[index].name) {
+            return None;
+        }
+        let decided = &self.own().pools[index];
+        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
+        Some(match &decided.removal {
+            Some(Removal::Recovering) if !ignores_tiers && self.is_failback_manual() => Removal::Pinned,
+            Some(removal) if !ignores_tiers => removal.clone(),
+            _ => Removal::Weightless { is_near: false },
+        })
+    }
+
+    /// Returns the state of a pool that a step has removed.
+    pub(crate) fn state_after(&self, index: usize, removal: &Removal) -> PoolState {
+        PoolState::of(&self.pools[index], Some(removal), self.best_cluster)
+    }
+
+    /// Returns the state of a healthy pool that waits for a failback in either address family.
+    fn failback_state(&self, index: usize) -> Option<PoolState> {
+        let mut families = self.own().families.iter().filter_map(|family| family.pool(index));
+        if !families.any(|one| matches!(one.removal, Some(Removal::Recovering | Removal::Pinned))) {
+            return None;
+        }
+        let is_manual = self.is_failback_manual() || self.pinned_tier > 0;
+        Some(if is_manual { PoolState::AwaitsFailback } else { PoolState::FailbackDelayed })
+    }
+
+    fn is_failback_manual(&self) -> bool {
+        self.policy.failover.failback == Failback::Manual
+    }
+}
+
+fn has_failing_address(health: &HealthView, pool: &Pool) -> bool {
+    // Without a health check there are no verdicts.
+    !health.addresses.is_empty()
+        && pool.each_address().any(|address| health.verdict(address) == AddressVerdict::Failing)
+}
