@@ -16,7 +16,7 @@ use mcdns_model::{
 
 pub(super) use self::history::carry_over;
 use self::parents::{Attachment, attach, report_gateway};
-use super::{backends::Backends, proxies::KnownProxies, route::Served, view::View};
+use super::{annotations::warning, backends::Backends, proxies::KnownProxies, route::Served, view::View};
 
 pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
     if !view.options.has(SourceKind::GatewayRoutes) {
@@ -29,6 +29,9 @@ pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
     let mut annotations = object.annotations();
     if !view.options.has(SourceKind::Annotations) {
         view.report_unread(annotations, keys);
+        if is_route {
+            report_unread_target(view, annotations);
+        }
         annotations = &none;
     } else if is_route && annotations.is_excluded() {
         return;
@@ -144,12 +147,26 @@ fn intersection<'h>(route: Option<&'h str>, listener: Option<&'h str>) -> Option
     }
 }
 
+/// Reports the annotation `target` on a route while the source `annotations` is off. Enabling the source is not enough,
+/// because a route has the targets of its parents.
+fn report_unread_target(view: &mut View<'_>, annotations: &Annotations) {
+    let Some((key, _)) = annotations.entry("target") else { return };
+    let finding = warning(Reason::IgnoredAnnotation, key, "has no effect on this object".to_owned());
+    let help = "move it to the route's Gateway or ListenerSet, and add `annotations` to `sources.discovery.from`";
+    view.report(finding.help(help));
+}
+
 /// Reports the parents that are not supported, or have not accepted a route.
 fn report_parents(view: &mut View<'_>, route: &Route, details: &GatewayDetails) {
     for (index, kind) in &details.unsupported_parents {
         let message = format!("a parent of kind {} is not supported, and gives no address", shorten(kind));
         let finding = Diagnostic::new(Reason::ParentUnsupported, message).field(format!("spec.parentRefs[{index}]"));
         view.report(finding.help("attach the route to a Gateway or a ListenerSet of gateway.networking.k8s.io"));
+    }
+    if details.uses_default_gateways {
+        let message = "default Gateways are not supported as parents, and give no address";
+        let finding = Diagnostic::new(Reason::ParentUnsupported, message).field("spec.useDefaultGateways");
+        view.report(finding.help("list the Gateways in spec.parentRefs instead"));
     }
     for Parent { reference, status } in &route.parents {
         let (severity, message) = match &status.reason {

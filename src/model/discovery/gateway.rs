@@ -46,6 +46,9 @@ pub struct GatewayDetails {
     /// The parents of a route whose kinds are not supported: the index in `spec.parentRefs`, and `KIND.GROUP`.
     #[serde(skip_serializing_if = "is_default")]
     pub unsupported_parents: Vec<(usize, String)>,
+    /// Whether a route asks for default Gateways, which are not supported as parents.
+    #[serde(skip_serializing_if = "is_default")]
+    pub uses_default_gateways: bool,
 }
 
 impl GatewayObject {

@@ -98,6 +98,7 @@ struct RouteSpec {
     hostnames: Option<Vec<String>>,
     parent_refs: Option<Vec<Reference>>,
     rules: Option<Vec<Rule>>,
+    use_default_gateways: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -241,6 +242,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
         allows_unready: allows_unready || has_others,
         is_challenge: rules.is_empty() && !challenges.is_empty(),
         unsupported_parents: unsupported.collect(),
+        uses_default_gateways: !matches!(spec.use_default_gateways.as_deref(), None | Some("" | "None")),
         ..details(input)
     };
     Ok(Some(wrap(GatewayFact::Route(fact), details)))

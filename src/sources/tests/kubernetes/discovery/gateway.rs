@@ -10,7 +10,7 @@ use rstest::rstest;
 
 use super::{
     annotations::{self, prefixed},
-    fixture::{Files, slice},
+    fixture::{Files, answers, slice},
 };
 
 const GATEWAY: &str = "members/ohio/gateway.yaml";
@@ -284,6 +284,59 @@ fn annotations_apply_if_their_source_is_enabled(#[case] more: &str, #[case] expe
             let fragment = format!("/{key}]: has no effect, because the source `annotations` is off");
             assert_eq!(files.findings().contains(&fragment), sources.len() == 1, "{}", files.findings());
         }
+    }
+}
+
+#[rstest]
+#[case::without_the_source(&[SourceKind::GatewayRoutes], "Gateway or ListenerSet, and add `annotations`")]
+#[case::with_the_source(&[SourceKind::GatewayRoutes, SourceKind::Annotations], "a Gateway, a ListenerSet")]
+fn a_target_on_a_route_is_reported_with_its_place(#[case] sources: &[SourceKind], #[case] help: &str) {
+    let mut files = Files::new(sources);
+    files.put(GATEWAY, &gateway("edge", ADDRESS, ""));
+    files.put(ROUTE, &annotated(&attached(EDGE, ""), "old/target: 192.0.2.8"));
+    assert_eq!((&*published(&files), files.engine.findings().len()), ("a=.1", 1));
+    assert_finding(&files, "/target]: has no effect on this object");
+    assert_finding(&files, help);
+}
+
+#[rstest]
+#[case::alone("All", "", "", true)]
+#[case::beside_a_parent("All", EDGE, "a=.1", true)]
+#[case::switched_off("None", EDGE, "a=.1", false)]
+fn default_gateways_are_reported(
+    #[case] scope: &str,
+    #[case] parents: &str,
+    #[case] expected: &str,
+    #[case] is_reported: bool,
+) {
+    let mut files = with_gateway("");
+    files.put(ROUTE, &route(&format!("hostnames: [{HOST}], useDefaultGateways: {scope}"), parents, &[(EDGE, 2)]));
+    assert_eq!(published(&files), expected);
+    let findings = files.findings();
+    for fragment in ["spec.useDefaultGateways: default Gateways are not supported", "in spec.parentRefs"] {
+        assert_eq!(findings.contains(fragment), is_reported, "{findings}");
+    }
+}
+
+/// The migration guide recommends these annotations for a `TCPRoute` or `UDPRoute`, which mcdns does not read.
+#[rstest]
+#[case::tcp("TCPRoute")]
+#[case::udp("UDPRoute")]
+fn an_annotated_backend_replaces_its_route_and_fails_over(#[case] kind: &str) {
+    let mut files = Files::new(&[SourceKind::GatewayRoutes, SourceKind::Annotations]);
+    let route = object(kind, "web", "parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]", "");
+    for (cluster, address) in [("ohio", ADDRESS), ("paris", "192.0.2.2")] {
+        let keys = format!("new/hostname: {HOST}, new/target: {address}");
+        let backend = annotations::service(&keys, "clusterIP: 10.96.0.1, selector: {app: web}");
+        let objects = [gateway("edge", address, ""), route.clone(), backend];
+        files.put(&format!("members/{cluster}/objects.yaml"), &objects.join("\n---\n"));
+        files.put(&format!("members/{cluster}/slice.yaml"), &slice("web", true));
+    }
+    assert_eq!(answers(&files, HOST, 1), "1 2");
+    assert!(files.engine.findings().is_empty(), "{}", files.findings());
+    for (is_ready, expected) in [(false, "2"), (true, "1 2")] {
+        files.put("members/ohio/slice.yaml", &slice("web", is_ready));
+        assert_eq!(answers(&files, HOST, 1), expected);
     }
 }
 
