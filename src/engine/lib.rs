@@ -63,6 +63,8 @@ pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,
 };
+#[doc(hidden)]
+pub use output::{AnnotatedSet, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
 pub use simulation::{
     Detection, MemberChecks, PublisherSurvival, PublishingEstimate, ReadinessTimes, Scenario, SimulatedCheck,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterName, LoadBalancerItem, NamespacedName,
     collections::{SortedMap, SortedSet},
-    discovery::SourceKind,
+    discovery::{Annotated, SourceKind},
     shared::{Recent, Shared},
     traffic::Policy,
     view::ViewNames,
@@ -50,6 +50,8 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     /// Set for a route or an Ingress in a member, and for an Ingress template in Karmada that has no rule with a
     /// Service for the host.
     pub forwarding: Option<Arc<Forwarding>>,
+    /// What the annotations of external-dns ask of the provider.
+    pub annotated: Annotated,
     /// The views that it is confined to; `None` for all.
     pub views: Option<ViewNames>,
 }
@@ -219,6 +221,7 @@ impl Export {
             outside: self.outside.clone(),
             target_annotation: self.target_annotation.clone(),
             forwarding: self.forwarding.clone(),
+            annotated: self.annotated.clone(),
             views: self.views.clone(),
         }
     }
@@ -270,6 +273,7 @@ impl<A> Export<A> {
             outside: None,
             target_annotation: None,
             forwarding: None,
+            annotated: Annotated::No,
             views: None,
         }
     }

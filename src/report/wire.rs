@@ -25,10 +25,10 @@ use flate2::Compression;
 use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId,
-    Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
+    Resource, ResourceKind, Routing, Scope, Timestamp, WorkloadKind, WorkloadRef,
     check::shorten,
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    discovery::SourceKind,
+    discovery::{Annotated, ProviderAnnotations, SourceKind},
     export::{ClientPolicy, EndpointCount, Export, Forwarding, MissingAddress, Outside, Path, RecentLists},
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     shared::Shared,
@@ -245,6 +245,21 @@ struct WireExport {
     forwarding: Option<WireForwarding>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     views: Option<ViewNames>,
+    /// Present, if only empty, for every source that has provider annotations. Its absence reveals an older writer, also
+    /// one that has only relayed the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    provider: Option<WireProvider>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct WireProvider {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    set_identifier: String,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    properties: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    named_target: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -683,6 +698,7 @@ impl WireExport {
             field: export.field.to_owned(),
             weight: export.weight,
             views: export.views.clone(),
+            provider: WireProvider::new(export),
             outside: outside.map(|Outside { region, availability_zone }| WireOutside { region, availability_zone }),
             target_annotation: export.target_annotation.clone(),
             forwarding: export.forwarding.as_ref().map(|one| WireForwarding {
@@ -706,8 +722,10 @@ impl WireExport {
 
     fn decode(self) -> Option<(RecordId, Export)> {
         let outside = |WireOutside { region, availability_zone }| Box::new(Outside { region, availability_zone });
+        let source = SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?;
         let export = Export {
-            source: SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?,
+            source,
+            annotated: WireProvider::decode(self.provider, source),
             cluster: self.cluster,
             addresses: self.addresses,
             without_address: self.without_address.unwrap_or_default(),
@@ -726,6 +744,28 @@ impl WireExport {
             }),
         };
         Some((self.workload.decode()?, export))
+    }
+}
+
+impl WireProvider {
+    fn new(export: &Export) -> Option<Self> {
+        match &export.annotated {
+            Annotated::Unreported => None,
+            Annotated::No => export.source.has_provider_annotations().then(Self::default),
+            Annotated::Yes(annotations) => {
+                let Routing { set_identifier, properties } = annotations.routing.clone();
+                Some(Self { set_identifier, properties, named_target: annotations.has_named_target })
+            }
+        }
+    }
+
+    fn decode(wire: Option<Self>, source: SourceKind) -> Annotated {
+        let Some(Self { set_identifier, properties, named_target }) = wire else {
+            return if source.has_provider_annotations() { Annotated::Unreported } else { Annotated::No };
+        };
+        let annotations =
+            ProviderAnnotations { routing: Routing { set_identifier, properties }, has_named_target: named_target };
+        if annotations == ProviderAnnotations::default() { Annotated::No } else { Annotated::Yes(annotations.into()) }
     }
 }
 

@@ -15,9 +15,10 @@ use mcdns_model::{
     view::ViewNames,
 };
 
-use super::view::View;
+use super::{provider, view::View};
 
-/// The supported annotation keys, each with the objects that it applies to.
+/// The supported annotation keys, each with the objects that it applies to. The keys of [`provider`] apply wherever
+/// `hostname` does.
 const KEYS: [(&str, &str); 10] = [
     ("hostname", "a Service, an Ingress or a route"),
     ("internal-hostname", "a Service"),
@@ -106,7 +107,7 @@ impl<'a> View<'a> {
 
     /// Reports the labels that were meant to be annotations.
     pub(super) fn report_mislabelled(&mut self, labels: &BTreeMap<String, String>) {
-        let is_known = |full: &&String| KEYS.iter().any(|(key, _)| Annotations::short_key(full) == Some(key));
+        let is_known = |full: &&String| Annotations::short_key(full).is_some_and(|key| place_of(key).is_some());
         for full in labels.keys().filter(is_known) {
             let finding = warning(Reason::IgnoredAnnotation, full, "has no effect".to_owned());
             self.report(finding.field(format!("metadata.labels[{full}]")).help("move it under `annotations`"));
@@ -123,7 +124,7 @@ impl<'a> View<'a> {
         } else {
             ("`sources.discovery.selector` does not match the object", "give the object the labels of the selector")
         };
-        for (full, _) in keys.iter().filter_map(|key| annotations.entry(key)) {
+        for (full, _) in with_provider_keys(keys).filter_map(|key| annotations.entry(key)) {
             self.report(warning(Reason::IgnoredAnnotation, full, format!("has no effect, because {why}")).help(help));
         }
     }
@@ -149,19 +150,16 @@ impl<'a> View<'a> {
                             .help("remove it, or give both the same value"),
                     );
                 }
-            } else if let Some((_, place)) = KEYS.iter().find(|(known, _)| *known == key) {
-                if !keys.contains(&key) {
+            } else if let Some(place) = place_of(key) {
+                if with_provider_keys(keys).all(|known| known != key) {
                     let finding = warning(Reason::IgnoredAnnotation, full, "has no effect on this object".to_owned());
                     self.report(finding.help(format!("it applies to {place}")));
                 }
             } else {
-                let help = match nearest(key, keys.iter().copied().filter(|known| known.len().abs_diff(key.len()) < 3))
-                {
+                let similar = with_provider_keys(keys).filter(|known| known.len().abs_diff(key.len()) < 3);
+                let help = match nearest(key, similar) {
                     Some(meant) => format!("did you mean `{meant}`?"),
-                    None if key == "aws-evaluate-target-health" => {
-                        "list the host in `targetHealth` of the Route 53 publisher".to_owned()
-                    }
-                    None => "provider settings are not read; use a TrafficPolicy for weights and failover".to_owned(),
+                    None => "of the providers' annotations, only those of Route 53 are read".to_owned(),
                 };
                 self.report(
                     warning(Reason::IgnoredAnnotation, full, "is not supported, and is ignored".to_owned()).help(help),
@@ -176,6 +174,18 @@ impl<'a> View<'a> {
     }
 }
 
+/// Returns the objects that a key applies to; `None` if it is not supported.
+fn place_of(key: &str) -> Option<&'static str> {
+    let key = if provider::keys().any(|known| known == key) { "hostname" } else { key };
+    KEYS.iter().find(|(known, _)| *known == key).map(|(_, place)| *place)
+}
+
+/// Adds the keys of the provider annotations to those of an object that has host names.
+fn with_provider_keys<'k>(keys: &[&'k str]) -> impl Iterator<Item = &'k str> {
+    let has_host_names = keys.contains(&"hostname");
+    keys.iter().copied().chain(provider::keys().filter(move |_| has_host_names).map(|key| key as &str))
+}
+
 /// Replaces the addresses of an export with the annotated targets, if there are any.
 pub(super) fn with_targets(export: Export, annotations: &Annotations) -> Export {
     let Some(addresses) = annotations.targets() else { return export };
@@ -186,7 +196,7 @@ pub(super) fn with_targets(export: Export, annotations: &Annotations) -> Export 
     }
 }
 
-fn warning(reason: Reason, key: &str, message: String) -> Diagnostic {
+pub(super) fn warning(reason: Reason, key: &str, message: String) -> Diagnostic {
     let finding = Diagnostic::new(reason, message).field(format!("metadata.annotations[{key}]"));
     finding.with_severity(Severity::Warning)
 }

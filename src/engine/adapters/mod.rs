@@ -30,6 +30,7 @@ mod mcs;
 mod mentions;
 mod nacos;
 mod openshift;
+mod provider;
 mod proxies;
 mod references;
 mod route;
@@ -73,6 +74,7 @@ fn derive(view: &mut view::View<'_>, fact: &Resource) {
     }
     view.check_proxies();
     view.apply_own_annotations();
+    view.apply_provider_annotations(fact);
     if view.options.has(SourceKind::Karmada) {
         karmada::restrict(view);
     }

@@ -11,7 +11,7 @@ use mcdns_model::{
     export::{Export, Forwarding},
 };
 
-use super::{annotations::with_targets, backends::Backends, view::View};
+use super::{annotations::with_targets, backends::Backends, provider, view::View};
 
 /// How a route serves one host.
 #[derive(Clone, Default)]
@@ -42,6 +42,9 @@ impl View<'_> {
         if is_read {
             self.report_ignored(&route.annotations, &["hostname", "target", "ttl", "controller"]);
             self.report_mislabelled(&route.mislabelled);
+            if !self.options.has(SourceKind::Annotations) {
+                self.report_unread(&route.annotations, &Vec::from_iter(provider::keys()));
+            }
         }
         is_read
     }

@@ -16,7 +16,7 @@ use mcdns_model::{
 };
 
 use super::{ClaimRules, Discovery, NameClaim, NameTemplate, Names, Placement, kubefed::Objects};
-use crate::store::{Discovered, Exported, Lookup, SharedHost, ViewedModel};
+use crate::store::{Discovered, Exported, Lookup, RoutedHost, SharedHost, ViewedModel};
 
 const DISCOVERED: ClaimRules = ClaimRules {
     yields: true,
@@ -89,6 +89,16 @@ impl<'a> Workload<'a> {
     pub(crate) fn shared_host(self) -> Option<&'a SharedHost> {
         let Adapter::Discovery(id, _) = self.adapter else { return None };
         self.model.shared_host_of(id)
+    }
+
+    /// Returns the record sets of the workload's host, if routing annotations apply there.
+    pub(crate) fn routed_host(self) -> Option<&'a RoutedHost> {
+        self.shared_host()?.routed.as_deref()
+    }
+
+    /// Returns the stored exports of all workloads that serve this workload's names.
+    pub(crate) fn contributing_exports(self) -> impl Iterator<Item = &'a Exported> {
+        self.contributors().into_iter().flat_map(Discovered::exports)
     }
 
     /// Returns the exports of the workload's shared host, or else `own`.
@@ -211,7 +221,7 @@ impl<'a> Workload<'a> {
 
     /// Whether, in some cluster, the workload's endpoints are counted but need not be ready.
     pub(crate) fn allows_no_endpoints(self) -> bool {
-        let stored = self.contributors().into_iter().flat_map(Discovered::exports).map(|one| one.export.borrowed());
+        let stored = self.contributing_exports().map(|one| one.export.borrowed());
         let derived = self.clusters().into_iter().filter_map(|cluster| self.objects()?.export(*self.model, cluster));
         stored.chain(derived).any(|export| export.allows_unready && export.endpoints.is_some())
     }
@@ -246,7 +256,7 @@ impl<'a> Workload<'a> {
     /// Returns the keys of the objects that the targets are derived from, apart from [`Workload::inputs_in`].
     pub(crate) fn inputs(self, discovery: &Discovery) -> Vec<ObjectKey> {
         let mut keys = self.objects().map(Objects::host_inputs).unwrap_or_default();
-        for Exported { key, .. } in self.contributors().into_iter().flat_map(Discovered::exports) {
+        for Exported { key, .. } in self.contributing_exports() {
             keys.push(key.clone());
             keys.extend(discovery.inputs(key, *self.model));
         }

@@ -27,6 +27,7 @@ mod policies;
 mod policy_edits;
 mod policy_references;
 mod record_health;
+mod record_sets;
 mod records;
 mod shared_hosts;
 mod shares;

@@ -116,7 +116,7 @@ impl<'a> Inspector<'a> {
     }
 
     /// Makes a record the subject of a finding.
-    fn about(&self, key: &RecordId, finding: Diagnostic) -> Diagnostic {
+    pub(super) fn about(&self, key: &RecordId, finding: Diagnostic) -> Diagnostic {
         finding.at_origin(origin_of(self.facts.record_object(key))).with_subject(key)
     }
 }

@@ -50,6 +50,7 @@ mod known_targets;
 mod levels;
 mod loss;
 mod mixed_addresses;
+mod named_target;
 mod own_targets;
 mod presence;
 mod recompute;

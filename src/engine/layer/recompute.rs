@@ -319,6 +319,12 @@ impl Layer {
             self.waiting_names.take();
             unresolved.into_iter().flatten().for_each(|names| self.names_to_republish.insert_all(names));
         }
+        // A CNAME does not depend on addresses, so the snapshot may not show that it has changed.
+        let named_targets = [&before, &state].map(|one| one.as_ref()?.named_target.as_ref());
+        if named_targets[0] != named_targets[1] {
+            let claims = before.iter().chain(&state).flat_map(|one| &one.claims);
+            self.names_to_republish.extend(claims.map(|claim| claim.name.clone()));
+        }
         self.records.extend(state.map(|state| (key.clone(), state)));
     }
 
@@ -357,6 +363,7 @@ impl Layer {
         let served = (self.scope.view.is_some() || step.views.is_empty()).then_some(&self.snapshot);
         let traffic = context.record_traffic(key, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = RecordUsage::of(&computed);
+        let named_target = context.named_target(workload, &claim, &computed).map(Box::new);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();
         // A region often has the same addresses as its availability zones, and a host name the same as the others of
@@ -371,6 +378,7 @@ impl Layer {
             fallback_ttl,
             claims,
             wanted,
+            named_target,
             hosts,
             unresolved,
             rules,

@@ -11,6 +11,7 @@ use mcdns_model::check::Diagnostic;
 use super::{
     claims::Claimant,
     compute::{Claim, WantedContent},
+    named_target::NamedTarget,
     unresolved::UnresolvedNames,
     usage::RecordUsage,
 };
@@ -28,6 +29,8 @@ pub(crate) struct RecordState {
     /// The content that the record wants at each name, sorted by name. If the result for all views together is equal,
     /// both share one allocation.
     pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
+    /// Set if publishers get a CNAME instead of the addresses.
+    pub(crate) named_target: Option<Box<NamedTarget>>,
     pub(super) hosts: BTreeSet<Arc<str>>,
     pub(crate) unresolved: Option<Box<UnresolvedNames>>,
     pub(crate) rules: &'static ClaimRules,

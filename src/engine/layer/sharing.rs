@@ -14,6 +14,7 @@
 //! | [`public_or_internal`] | a host that had private addresses first keeps them, and any other leaves them out |
 //! | [`public_supplier`] | a public object that loses its addresses still counts as public |
 //! | `first_supplier` | the holder's oldest object supplies the addresses, unless that puts private ones before public ones |
+//! | [`routed`] | objects with routing annotations form record sets, and the following rules apply to each |
 //! | [`addresses`] | the objects that join it add their load balancers |
 //! | [`backends`] | the holder's backends decide which of those clusters can serve |
 //! | `lead` | one object has the name and the policy |
@@ -26,6 +27,7 @@ mod history;
 mod mix;
 mod public_or_internal;
 mod public_supplier;
+mod routed;
 
 use std::sync::Arc;
 
@@ -41,7 +43,7 @@ pub(crate) use self::candidate::has_backends;
 use self::{
     addresses::Suppliers,
     backends::Backends,
-    candidate::{Candidate, is_serving},
+    candidate::{Candidate, Families, is_serving},
     history::{Observed, Past},
     mix::MixCheck,
 };
@@ -73,8 +75,10 @@ struct Host<'h, 'a> {
 struct HostCandidates<'h, 'a> {
     host: &'h Host<'h, 'a>,
     candidates: &'h [Candidate<'a>],
-    /// Whether the host is public although its public addresses have not been read.
-    has_unread_supplier: bool,
+    /// The families in which the host is public whatever addresses the candidates have.
+    public: Families,
+    /// Whether the holder has a ready backend, if only in an object that is not among the candidates.
+    does_holder_serve: bool,
 }
 
 /// How one host is served.
@@ -88,6 +92,12 @@ struct Decision {
 impl<'a> Host<'_, 'a> {
     fn holder(&self) -> &'a Arc<str> {
         &self.oldest.0.name.namespace
+    }
+}
+
+impl<'h, 'a> HostCandidates<'h, 'a> {
+    fn new(host: &'h Host<'h, 'a>, candidates: &'h [Candidate<'a>]) -> Self {
+        Self { host, candidates, public: Families::default(), does_holder_serve: false }
     }
 }
 
@@ -181,7 +191,7 @@ impl Context<'_> {
     /// Returns the decision if only one object asks for the host, and no rule would change its exports.
     fn serve_alone(&self, routes: &[Route<'_>], past: &Past<'_>, mixes: &mut MixCheck) -> Option<Decision> {
         let [(id, only)] = routes else { return None };
-        if !has_uniform_backends(only) {
+        if !has_uniform_backends(only) || self.has_record_sets(&routes.iter().copied()) {
             return None;
         }
         if !self.gives_all_addresses_to_public_clients() {
@@ -209,6 +219,16 @@ impl Context<'_> {
         of_recorded.or_else(|| in_view.next())
     }
 
+    /// Serves the host with its record sets if it has any, and otherwise with `first` or its successor.
+    fn serve_candidates<'c>(&self, choice: HostCandidates<'_, 'c>, first: &Candidate<'c>) -> Option<SharedHost> {
+        let of_holder = choice.candidates.iter().filter(|one| one.namespace() == first.namespace());
+        if self.has_record_sets(&of_holder.map(|one| (one.id, one.discovered))) {
+            self.serve_routed(choice, first)
+        } else {
+            Some(self.serve_or_succeed(choice, first))
+        }
+    }
+
     /// Serves the host with `first`, or with its successor if it has one.
     fn serve_or_succeed<'c>(&self, choice: HostCandidates<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
         let shared = self.serve(choice, first);
@@ -220,10 +240,10 @@ impl Context<'_> {
 
     /// Serves the host with `first`, which belongs to the holder, and with the objects that join it.
     fn serve<'c>(&self, choice: HostCandidates<'_, 'c>, first: &Candidate<'c>) -> SharedHost {
-        let HostCandidates { host, candidates, has_unread_supplier } = choice;
-        let suppliers = Suppliers::new(candidates, first, has_unread_supplier || first.was_public());
+        let HostCandidates { host, candidates, public, does_holder_serve } = choice;
+        let suppliers = Suppliers::new(candidates, first, if first.was_public() { Families::BOTH } else { public });
         let load_balancers = suppliers.choose_load_balancers(self.model);
-        let backends = Backends::new(candidates, first, &load_balancers);
+        let backends = Backends::new(candidates, first, &load_balancers, does_holder_serve);
 
         let members = candidates.iter().filter(|one| suppliers.has_joined(one) || backends.is_reached(one));
         let members: Vec<_> = members.collect();
@@ -241,6 +261,7 @@ impl Context<'_> {
             created: created(&host.oldest),
             members: members.collect(),
             pooled,
+            routed: None,
             lost_public_supplier: None,
         }
     }

@@ -201,6 +201,17 @@ impl Context<'_> {
                 affected.insert(one.name());
             }
         }
+        // A record set can be published although its cluster's pool leaves it out, as with the weight 0.
+        for set in &computed.traffic.sets {
+            for target in &set.written {
+                if let Target::HostName(host) = target
+                    && is_unread(host)
+                {
+                    hosts.insert(host.clone());
+                    affected.insert(&set.cluster);
+                }
+            }
+        }
         let first = hosts.first()?;
         let more = match hosts.len() - 1 {
             0 => String::new(),

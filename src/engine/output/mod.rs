@@ -1,6 +1,7 @@
 //! What the engine provides for one view: the *snapshot* of zones that queries are answered from, the contents of
 //! DNSEndpoints, and the names for publishers.
 
+mod annotations;
 mod endpoints;
 mod names;
 mod partial;
@@ -13,6 +14,7 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::RoutedSet;
 
 pub use self::{
+    annotations::{AnnotatedSet, NameAnnotations},
     endpoints::EndpointRrset,
     names::ChangedNames,
     routing::{DrainedNames, NamePolicy, RoutedPool, RoutedRule},

@@ -1,7 +1,7 @@
 //! The input of publishers: the names of a zone, their RRsets, and the clusters that supply the addresses.
 //!
 //! Names and RRsets come from the snapshot that queries are answered from, so published records match the server's
-//! answers. The snapshot does not store which cluster an address comes from, so that is recomputed here for each
+//! answers, except where a written target stays a CNAME. The snapshot does not store which cluster an address comes from, so that is recomputed here for each
 //! record.
 //!
 //! A name is *unresolved* while the host name of its load balancer has not been looked up. An *empty level* is a region
@@ -28,6 +28,7 @@ use crate::{
     layer::{RecordState, UnresolvedNames, Winner},
     options::DEFAULT_TTL,
     update::Update,
+    wire::alias_rrset,
 };
 
 /// Names of one zone that may have changed for publishers.
@@ -57,8 +58,10 @@ impl ServedView<'_> {
             names.insert(0, (apex.clone(), Vec::new()));
         }
         let waiting = self.layer.waiting().iter().filter_map(|key| self.layer.records().get(key));
-        let mut more: BTreeSet<OwnerName> =
-            waiting.flat_map(RecordState::unresolved_names).filter(|name| name.is_at_or_below(apex)).collect_btree();
+        let named = self.layer.records().values().filter(|state| state.named_target.is_some());
+        let named = named.flat_map(RecordState::claims).map(|claim| claim.name.clone());
+        let unlisted = waiting.flat_map(RecordState::unresolved_names).chain(named);
+        let mut more: BTreeSet<OwnerName> = unlisted.filter(|name| name.is_at_or_below(apex)).collect_btree();
         if !more.is_empty() {
             for (owner, _) in &names {
                 more.remove(owner);
@@ -217,12 +220,38 @@ impl ServedView<'_> {
         let state = record.as_ref().and_then(|record| self.layer.records().get(record));
         let unresolved = state.and_then(|state| state.unresolved.as_deref()).filter(|one| one.names.contains(&owner));
         let unresolved = unresolved.map(UnresolvedNames::why);
-        if rrsets.is_empty() && unresolved.is_none() {
-            return None;
-        }
         let infrastructure = self.layer.zones().infrastructure(&apex, &owner);
-        let record = record.as_ref().map(Into::into);
-        Some(WantedName { owner, apex, rrsets, targets, ttl, record, reason, unsettled: unresolved, infrastructure })
+        let mut wanted = WantedName {
+            owner,
+            apex,
+            rrsets,
+            targets,
+            ttl,
+            record: record.as_ref().map(Into::into),
+            reason,
+            unsettled: unresolved,
+            infrastructure,
+        };
+        if let Some(key) = &record {
+            self.use_named_target(key, &mut wanted);
+        }
+        (!wanted.rrsets.is_empty() || wanted.unsettled.is_some()).then_some(wanted)
+    }
+
+    /// Replaces the addresses of a name with a CNAME to its record's named target, if a CNAME is possible there.
+    fn use_named_target(&self, key: &RecordId, wanted: &mut WantedName) {
+        let Some(target) = self.layer.records().get(key).and_then(|state| state.named_target.as_ref()) else { return };
+        let is_address = |rrset: &Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
+        let is_alone = wanted.rrsets.iter().all(is_address) && self.layer.endpoints_at(&wanted.owner).is_none();
+        if wanted.is_apex() || wanted.infrastructure.is_some() || !is_alone {
+            return;
+        }
+        wanted.rrsets = vec![alias_rrset(&target.name, target.ttl)];
+        wanted.ttl = target.ttl;
+        // The CNAME needs no resolver, but an unread member may have another target.
+        if !self.facts.may_lack_targets(key) {
+            wanted.unsettled = None;
+        }
     }
 
     /// Returns the record that owns a name, its targets there, and a description of where the name comes from.

@@ -11,6 +11,8 @@ use mcdns_model::{
     traffic::PoolState,
 };
 
+use super::RoutedHost;
+
 /// An export with the object that it was derived from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Exported {
@@ -44,6 +46,8 @@ pub(crate) struct SharedHost {
     pub(crate) members: SortedMap<RecordId, SortedMap<ClusterName, UnusedAddresses>>,
     /// One export for each cluster, which replaces those of the records in `members`.
     pub(crate) pooled: Discovered,
+    /// Set if the routing annotations of external-dns apply.
+    pub(crate) routed: Option<Box<RoutedHost>>,
     /// The record that has lost all its public addresses, and still keeps the private ones of the host out.
     pub(crate) lost_public_supplier: Option<RecordId>,
 }

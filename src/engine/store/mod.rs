@@ -14,6 +14,7 @@ mod exports;
 mod lists;
 mod output;
 mod own_targets;
+mod record_sets;
 mod remote;
 mod reported;
 mod viewed;
@@ -28,6 +29,7 @@ pub(crate) use self::{
     lists::Lookup,
     lists::stale_kinds,
     own_targets::{IfDown, OwnTarget, OwnTargets, Resolved, host_names},
+    record_sets::{HostSet, RoutedHost},
     viewed::{KeptLoadBalancer, KeptLoadBalancers, ViewedModel},
 };
 

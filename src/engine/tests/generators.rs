@@ -199,11 +199,20 @@ impl Choices {
             ("ttl", "30"),
             ("ttl", "soon"),
             ("target", "10.0.0.9"),
+            ("target", "lb.test"),
             ("internal-hostname", "internal.example.com"),
             ("endpoints-type", "HostIP"),
             ("controller", "none"),
         ]);
+        let routing = self.pick(&[
+            &[][..],
+            &[],
+            &[("set-identifier", "blue"), ("aws-weight", "3")],
+            &[("set-identifier", "green"), ("aws-weight", "0")],
+            &[("set-identifier", "blue"), ("aws-geolocation-country-code", "DE")],
+        ]);
         let all = [("hostname", self.pick(&HOSTS)), other].into_iter().take(self.pick(&[0, 1, 2, 2]));
+        let all = all.chain(routing.iter().copied());
         Annotations(all.map(|(key, value)| (format!("external-dns.kubernetes.io/{key}"), value.to_owned())).collect())
     }
 }

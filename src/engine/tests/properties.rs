@@ -266,7 +266,8 @@ fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<Str
         let steering = served.snapshot().steering();
         let mut lines = zone_contents(served.snapshot());
         lines.extend(steering.names().map(|name| format!("{name} {:?}", steering.get(name))));
-        lines.extend(served.apexes().flat_map(|apex| served.wanted_names(apex)).map(|name| format!("{name:?}")));
+        let wanted = served.apexes().flat_map(|apex| served.wanted_names(apex));
+        lines.extend(wanted.map(|name| format!("{name:?} {:?}", served.annotations_at(&name.owner))));
         lines.extend(engine.inspect().record_ids().map(|record| format!("{record} {:?}", served.endpoints_of(record))));
         all.extend(lines.iter().map(|line| format!("view {}: {line}", view.name)));
     }

@@ -29,6 +29,7 @@ use super::{
     evaluation::Evaluation,
     outcome::Decided,
     policies::GoverningPolicy,
+    record_sets::DecidedSets,
 };
 use crate::adapters::{NameClaim, Names, Workload};
 
@@ -86,6 +87,11 @@ impl<'a> Evaluator<'a> {
         let of_leader = self.decision_of_leader(&rules, &general, &health, verdicts.published, &drains);
         let (published, published_health) =
             of_leader.unwrap_or_else(|| (drains.decide_content(&general), health.clone()));
+        let clusters =
+            ClusterResult::all(clusters, Decided { general: &general, health: &health, published: &published });
+        let routed = workload.routed_host();
+        let sets = routed.map(|host| DecidedSets::new(host, &general.pools, &published));
+        let sets = sets.map(|sets| self.published_sets(workload, &rules, &clusters, &sets)).unwrap_or_default();
         Evaluation {
             terms: claim.rules.terms,
             is_steered: rules.is_steered,
@@ -93,12 +99,10 @@ impl<'a> Evaluator<'a> {
             check: rules.check.clone(),
             failback: self.record_failback(&rules, &general, &by_rule, &verdicts.unprobed, &drains),
             kept_failing: verdicts.kept_failing,
-            drains: drains.results(key, &general, &by_rule),
+            drains: drains.results(key, &general, &by_rule, routed),
             drain_ttl: drains.ttl_limit(),
-            clusters: ClusterResult::all(
-                clusters,
-                Decided { general: &general, health: &health, published: &published },
-            ),
+            clusters,
+            sets,
             general,
             by_rule,
             by_cluster,

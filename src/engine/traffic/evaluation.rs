@@ -21,7 +21,10 @@ use mcdns_model::{
     },
 };
 
-use super::{AudienceResult, RemainingAddress, clusters::ClusterResult, failback::RecordFailback, health::probes_of};
+use super::{
+    AudienceResult, RemainingAddress, clusters::ClusterResult, failback::RecordFailback, health::probes_of,
+    record_sets::PublishedSet,
+};
 
 /// The highest TTL while it is unknown which of several pools will get a ready endpoint first.
 const IDLE_TTL: Ttl = 30;
@@ -72,6 +75,8 @@ pub(crate) struct Evaluation {
     pub(crate) drain_ttl: Option<Ttl>,
     /// What statuses and explanations say about each cluster, by name.
     pub(crate) clusters: Vec<ClusterResult>,
+    /// The record sets for Route 53, if routing annotations apply. They follow `published`.
+    pub(crate) sets: Vec<PublishedSet>,
     /// The first result of [`Evaluation::host_rrsets`], with its TTL.
     pub(super) host_rrsets: OnceLock<(Ttl, Arc<[Rrset]>)>,
 }

@@ -1,5 +1,6 @@
-//! Some sources steer traffic without a TrafficPolicy. Nacos has weighted instances outside the clusters, and ErieCanal
-//! and FSM have policies for the clients of one cluster. This file applies these *implied* pools, weights and policies.
+//! Some sources steer traffic without a TrafficPolicy. Nacos has weighted instances outside the clusters, external-dns
+//! has routing annotations, and ErieCanal and FSM have policies for the clients of one cluster. This file applies these
+//! *implied* pools, weights and policies.
 //!
 //! An *export* is what a workload offers in one cluster, or in one place outside the clusters: its addresses and its
 //! endpoint counts.
@@ -24,6 +25,7 @@ impl<'a> Evaluator<'a> {
     /// Whether a record's answers are chosen for each query even without a TrafficPolicy or a drain.
     pub(super) fn implies_traffic(&self, key: &RecordId, workload: Workload<'_>) -> bool {
         self.client_policies(key).next().is_some()
+            || workload.routed_host().is_some()
             || workload.stored_exports().any(|one| one.export.outside.is_some() || one.export.weight.is_some())
     }
 
@@ -43,6 +45,11 @@ impl<'a> Evaluator<'a> {
             let is_taken = candidates.policy.external_targets.iter().any(|target| target.name == export.cluster);
             if !is_taken {
                 candidates.pools.extend(self.outside_pool(&export, &candidates.policy));
+            }
+        }
+        if let Some(routed) = workload.routed_host() {
+            for pool in &mut candidates.pools {
+                pool.tier = routed.ranks.get(&pool.name).copied().unwrap_or(0);
             }
         }
         let is_weighted = |pool: &Pool| export(&pool.name).is_some_and(|export| export.weight.is_some());

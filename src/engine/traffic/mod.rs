@@ -17,6 +17,7 @@
 //! | `evaluation.rs`, `clusters.rs` | the result for the record, and for each cluster |
 //! | `outcome.rs`, `missing.rs` | whether each pool is in an answer, and why |
 //! | `names.rs`, `shares.rs` | the answers and traffic shares that a decision gives at each name |
+//! | `record_sets.rs` | which record sets of a name with routing annotations are published |
 //! | `remaining.rs` | the addresses of a removed pool that others still serve |
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
 //! | `input.rs` | which records a changed object or the time affects |
@@ -37,6 +38,7 @@ mod outcome;
 mod policies;
 mod pools;
 mod probes;
+mod record_sets;
 mod remaining;
 mod shares;
 mod track;

@@ -102,7 +102,7 @@ impl<'a> Evaluator<'a> {
         pools
     }
 
-    fn cluster_pool(
+    pub(super) fn cluster_pool(
         &self,
         workload: Workload<'_>,
         rules: &Rules<'_>,

@@ -181,6 +181,12 @@ reasons! {
         InvalidAnnotation = "invalid-annotation",
         /// An annotation is unsupported, overridden, or on the wrong kind of object.
         IgnoredAnnotation = "ignored-annotation",
+        /// An annotation of external-dns has an effect only at Route 53.
+        Route53Only = "route53-only",
+        /// An object asks for another kind of routing than the oldest object of its host name.
+        RoutingDiffers = "routing-differs",
+        /// Routing annotations have no effect, because a site or agent that has the workload is too old to report them.
+        RoutingUnreported = "routing-unreported",
         /// A labelled Service lists a name in `mcdns.io/hostname` in only some of its clusters.
         HostnameMissing = "hostname-missing",
         /// A wildcard is published only because a certificate or a listener has it.
@@ -447,7 +453,7 @@ reasons! {
         BackendMissing = "backend-missing",
         /// A name keeps a cluster even if no Pod is ready there.
         CannotFailOver = "cannot-fail-over",
-        /// A parent of a route is neither a Gateway, a ListenerSet nor part of a service mesh.
+        /// A route uses default Gateways, or has a parent that is not a Gateway, a ListenerSet or part of a mesh.
         ParentUnsupported = "parent-unsupported",
         /// No listener of a parent admits the route.
         RouteNotAdmitted = "route-not-admitted",

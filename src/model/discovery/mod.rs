@@ -8,8 +8,10 @@ mod karmada;
 mod mcs;
 mod nacos;
 mod options;
+mod provider;
 mod router;
 
 pub use self::{
-    annotations::*, builtin::*, flomesh::*, gateway::*, karmada::*, mcs::*, nacos::*, options::*, router::*,
+    annotations::*, builtin::*, flomesh::*, gateway::*, karmada::*, mcs::*, nacos::*, options::*, provider::*,
+    router::*,
 };

@@ -74,6 +74,12 @@ pub struct ClusterSetOptions {
 }
 
 impl SourceKind {
+    /// Whether external-dns has this source too, and reads the provider annotations of its objects.
+    #[doc(hidden)]
+    pub fn has_provider_annotations(self) -> bool {
+        self == Self::Annotations || Self::ROUTES.contains(&self)
+    }
+
     /// The sources that the settings can enable.
     pub const OPTIONAL: &'static [Self] = &[
         Self::Labels,

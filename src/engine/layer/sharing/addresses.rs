@@ -6,7 +6,7 @@
 //!
 //! | Step | Rule |
 //! |---|---|
-//! | `joins` | objects with one policy, Gateway or load balancer add their clusters to the host |
+//! | `joins` | objects with one policy, record set, Gateway or load balancer add their clusters to the host |
 //! | `is_kept_private`, `without_private` | a private address never joins or replaces a public one |
 //! | `oldest_that_serves` | where a cluster has several of them, the oldest that can serve is used |
 //! | `second_family` | any other object may add the address family that this one lacks |
@@ -50,8 +50,8 @@ impl<'h, 'a> LoadBalancer<'h, 'a> {
 }
 
 impl<'h, 'a> Suppliers<'h, 'a> {
-    /// With `is_public`, the host counts as public whatever addresses the candidates have.
-    pub(super) fn new(candidates: &'h [Candidate<'a>], first: &'h Candidate<'a>, is_public: bool) -> Self {
+    /// In the families `public`, the host counts as public whatever addresses the candidates have.
+    pub(super) fn new(candidates: &'h [Candidate<'a>], first: &'h Candidate<'a>, public: Families) -> Self {
         let others = candidates.iter().filter(|one| one.namespace() == first.namespace() && one.id != first.id);
         let mut unjoined: Vec<_> = others.clone().collect();
         let mut joined = SortedSet::new();
@@ -63,7 +63,7 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         let all: Vec<_> = [first].into_iter().chain(others).collect();
         let offers = all.iter().filter(|one| joined.contains(one.id)).flat_map(|one| one.offers());
         let load_balancers = offers.filter(|offer| !has_pod_addresses(offer.exported));
-        let public = if is_public { Families::BOTH } else { load_balancers.map(|one| one.addresses.public).collect() };
+        let public = public.union(load_balancers.map(|one| one.addresses.public).collect());
         Self { all, joined, public }
     }
 
@@ -215,6 +215,7 @@ fn joins(one: &Candidate<'_>, other: &Candidate<'_>) -> bool {
             && have_addresses.clone().all(|have| have != [true, true])
     };
     have_same_policy(one, other)
+        || one.is_record_set && other.is_record_set
         || pairs.clone().any(|(one, other)| one.is_behind(other))
         || !one.gateways().is_disjoint(&other.gateways())
         || has_lost_load_balancer()

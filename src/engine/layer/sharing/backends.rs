@@ -39,10 +39,12 @@ pub(super) struct Backends<'h, 'a> {
 }
 
 impl<'h, 'a> Backends<'h, 'a> {
+    /// `does_holder_serve` is true if the holder has a ready backend elsewhere than in the candidates.
     pub(super) fn new(
         candidates: &'h [Candidate<'a>],
         first: &Candidate<'a>,
         load_balancers: &'h LoadBalancers<'h, 'a>,
+        does_holder_serve: bool,
     ) -> Self {
         let mut all = Self {
             holder: first.namespace(),
@@ -59,7 +61,7 @@ impl<'h, 'a> Backends<'h, 'a> {
             all.behind.push((load_balancer, offers));
         }
         all.drop_tls_hosts();
-        all.drop_guests();
+        all.drop_guests(does_holder_serve);
         all
     }
 
@@ -71,10 +73,10 @@ impl<'h, 'a> Backends<'h, 'a> {
         }
     }
 
-    fn drop_guests(&mut self) {
+    fn drop_guests(&mut self, does_holder_serve: bool) {
         let holder = self.holder;
         let is_of_holder = |offer: &Offer<'_>| offer.id.name.namespace == *holder;
-        if self.offers().any(|offer| is_of_holder(offer) && is_serving(offer.export())) {
+        if does_holder_serve || self.offers().any(|offer| is_of_holder(offer) && is_serving(offer.export())) {
             self.are_guests_counted = false;
             self.retain(is_of_holder);
         }

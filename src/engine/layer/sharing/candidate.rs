@@ -7,7 +7,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, WorkloadKind,
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, Routing, WorkloadKind,
     collections::{SortedMap, SortedSet},
     discovery::ServiceType,
     export::Export,
@@ -22,17 +22,21 @@ use crate::{
 };
 
 /// An object that asks for the host and that the Domain allows to have it, across all clusters.
+#[derive(Clone)]
 pub(super) struct Candidate<'a> {
     pub(super) id: &'a RecordId,
     pub(super) discovered: &'a Discovered,
     pub(super) has_backends: bool,
     /// Whether it is known as the host's [public supplier](super::public_supplier).
     pub(super) is_public_supplier: bool,
+    /// Whether it has been [reduced](Self::in_record_set) to the offers of one record set.
+    pub(super) is_record_set: bool,
     pub(super) policy: Option<&'a NamespacedName>,
     offers: SortedMap<&'a ClusterName, Offer<'a>>,
 }
 
 /// The export of a candidate that counts in one cluster.
+#[derive(Clone, Copy)]
 pub(super) struct Offer<'a> {
     pub(super) id: &'a RecordId,
     pub(super) exported: &'a Exported,
@@ -87,6 +91,7 @@ impl<'a> Context<'a> {
             discovered,
             has_backends: discovered.exports().any(|one| has_backends(&one.export)),
             is_public_supplier: false,
+            is_record_set: false,
             policy: self.traffic.governing_policy(id),
             offers: discovered.clusters.keys().filter_map(offer).collect(),
         }
@@ -108,6 +113,13 @@ impl<'a> Candidate<'a> {
 
     pub(super) fn offer_in(&self, cluster: &ClusterName) -> Option<&Offer<'a>> {
         self.offers.get(cluster)
+    }
+
+    /// Returns the candidate with only the offers that have these routing annotations; `None` if it has no such offer.
+    pub(super) fn in_record_set(&self, routing: Option<&Routing>) -> Option<Self> {
+        let offers = self.offers().filter(|offer| offer.export().annotated.record_set() == routing);
+        let offers: SortedMap<_, _> = offers.map(|offer| (offer.cluster(), *offer)).collect();
+        (!offers.is_empty()).then_some(Self { offers, is_record_set: routing.is_some(), ..*self })
     }
 
     /// Returns the Gateways that have accepted the candidate in any cluster.

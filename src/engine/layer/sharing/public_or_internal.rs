@@ -8,6 +8,7 @@ use mcdns_model::holders::MixedHost;
 use super::{
     Host, HostCandidates,
     addresses::Suppliers,
+    candidate::Families,
     first_supplier,
     history::{Observed, Past},
     mix::AddressMix,
@@ -48,7 +49,7 @@ impl Context<'_> {
     fn prefers_public(&self, host: &Host<'_, '_>) -> bool {
         let candidates = self.candidates(host, true);
         let oldest = candidates.iter().find(|one| one.namespace() == host.holder());
-        oldest.is_some_and(|oldest| Suppliers::new(&candidates, oldest, false).prefers_public())
+        oldest.is_some_and(|oldest| Suppliers::new(&candidates, oldest, Families::default()).prefers_public())
     }
 
     /// Serves a host without its private addresses, if it has or had public ones.
@@ -58,8 +59,9 @@ impl Context<'_> {
         public_supplier::mark(&mut candidates, &known);
         let unread = self.unread_supplier(&candidates, host.holder(), &known);
         let first = first_supplier(&candidates, host.holder())?;
-        let choice = HostCandidates { host, candidates: &candidates, has_unread_supplier: unread.is_some() };
-        let mut shared = self.serve_or_succeed(choice, first);
+        let public = if unread.is_some() { Families::BOTH } else { Families::default() };
+        let mut shared =
+            self.serve_candidates(HostCandidates { public, ..HostCandidates::new(host, &candidates) }, first)?;
         if public_supplier::has_lost_addresses(&candidates, first) {
             shared.lost_public_supplier = Some(first.id.clone());
         }
@@ -74,7 +76,6 @@ impl Context<'_> {
     fn serve_both_kinds(&self, host: &Host<'_, '_>) -> Option<SharedHost> {
         let candidates = self.candidates(host, false);
         let first = first_supplier(&candidates, host.holder())?;
-        let choice = HostCandidates { host, candidates: &candidates, has_unread_supplier: false };
-        Some(self.serve_or_succeed(choice, first))
+        self.serve_candidates(HostCandidates::new(host, &candidates), first)
     }
 }

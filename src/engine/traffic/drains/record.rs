@@ -12,6 +12,7 @@ use mcdns_model::{
 
 use super::DrainState;
 use crate::traffic::{AudienceResult, evaluation::DrainResult, remaining::remaining_addresses};
+use crate::{store::RoutedHost, traffic::record_sets::DecidedSets};
 
 /// The drains that apply to a record and name one of its pools, in the order in which they take effect.
 pub(crate) struct RecordDrains<'a>(Vec<&'a DrainState>);
@@ -58,12 +59,13 @@ impl<'a> RecordDrains<'a> {
     }
 
     /// Returns what each drain would do if all were complete. A rule with `whenDown: Stay` blocks a drain that would
-    /// leave its clients without a healthy pool.
+    /// leave its clients without a healthy pool, and so does a record set for a location that no other set includes.
     pub(crate) fn results(
         &self,
         key: &RecordId,
         general: &AudienceResult,
         by_rule: &[AudienceResult],
+        routed: Option<&RoutedHost>,
     ) -> Vec<DrainResult> {
         if self.0.is_empty() {
             return Vec::new();
@@ -72,14 +74,21 @@ impl<'a> RecordDrains<'a> {
         let strict = general.policy.client_rules.iter().zip(by_rule).filter(|(rule, _)| rule.is_strict());
         let mut decisions = vec![(None, decide(general))];
         decisions.extend(strict.map(|(rule, one)| (Some(&rule.name), decide(one))));
+        let sets = routed.map(|host| DecidedSets::new(host, &general.pools, &decisions[0].1));
         let result = |(index, drain): (usize, &&DrainState)| {
             let mut effects = decisions.iter().map(|(rule, decision)| (*rule, decision.drains[index]));
             let blocked = effects.clone().find(|(_, effect)| effect.is_blocked());
             let decisive = blocked.or_else(|| effects.find(|(_, effect)| *effect == DrainEffect::Moved));
             let is_drained = |pool: &ClusterName| *pool == drain.spec.cluster;
+            let strands_clients = sets.as_ref().is_some_and(|sets| sets.strands_clients_of(&drain.spec.cluster));
+            let effect = match decisive {
+                Some((_, DrainEffect::Moved)) if strands_clients => DrainEffect::LastPool,
+                Some((_, effect)) => effect,
+                None => DrainEffect::Idle,
+            };
             DrainResult {
                 name: drain.name.clone(),
-                effect: decisive.map_or(DrainEffect::Idle, |(_, effect)| effect),
+                effect,
                 blocking_rule: blocked.and_then(|(rule, _)| rule.cloned()),
                 remaining: remaining_addresses(key, &general.pools, &decisions[0].1, is_drained),
             }

@@ -198,8 +198,7 @@ fn equal_objects_merge_across_clusters_and_others_conflict() {
 
 #[rstest]
 #[case::prefixes_differ("old/hostname: x.example.com", "is ignored, because external-dns.kubernetes.io/hostname has")]
-#[case::provider_key("old/aws-weight: '1'", "aws-weight]: is not supported, and is ignored\n  help: provider settings")]
-#[case::alias("old/alias: 'true'", "alias]: is not supported, and is ignored\n  help: provider settings")]
+#[case::other_provider("old/scw-priority: '1'", "scw-priority]: is not supported, and is ignored")]
 #[case::misspelt_key("new/targets: 192.0.2.9", "did you mean `target`?")]
 #[case::other_kind("new/access: public", "access]: has no effect on this object\n  help: it applies to a NodePort")]
 #[case::invalid_flag("mcdns.io/allow-without-endpoints: maybe", "write true or false")]

@@ -22,6 +22,7 @@ mod own_targets;
 mod pins;
 mod policies;
 mod proxies;
+mod record_sets;
 mod replaced_load_balancers;
 mod routers;
 mod sharing;

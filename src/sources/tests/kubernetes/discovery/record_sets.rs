@@ -1,0 +1,362 @@
+//! Tests the provider annotations of external-dns: record sets, and targets that stay names.
+
+use std::sync::Arc;
+
+use mcdns_core::{
+    discovery::SourceKind,
+    dns::{OwnerName, RecordType},
+};
+use mcdns_engine::{NameAnnotations, ServedView};
+use mcdns_model::{
+    ResourceKind, Scope,
+    check::{Reason, Severity},
+    discovery::Annotated,
+    report::{Entry, ListId, Shard, SiteReport, Substitution},
+};
+use rstest::rstest;
+
+use super::{
+    fixture::{Files, answers, slice},
+    views::resolve,
+};
+
+const HOST: &str = "web.example.com";
+const SOURCES: &[SourceKind] = &[SourceKind::Annotations];
+
+/// A Service that asks for [`HOST`].
+#[derive(Clone, Copy)]
+struct Service<'a> {
+    cluster: &'a str,
+    name: &'a str,
+    /// The day of the month on which it was created.
+    day: u8,
+    /// An address, or a host name.
+    load_balancer: &'a str,
+}
+
+const OHIO: Service<'_> = Service { cluster: "ohio", name: "web", day: 1, load_balancer: "192.0.2.1" };
+const PARIS: Service<'_> = Service { cluster: "paris", name: "web", day: 2, load_balancer: "192.0.2.2" };
+const CANARY: Service<'_> = Service { cluster: "ohio", name: "canary", day: 3, load_balancer: "192.0.2.3" };
+
+impl Service<'_> {
+    /// Writes it with a ready Pod. `annotations` has `KEY=VALUE` for each key of external-dns, separated by spaces.
+    fn put(self, files: &mut Files, annotations: &str) {
+        let Self { cluster, name, day, load_balancer } = self;
+        let annotations = format!("hostname={HOST} {annotations}");
+        let pairs = annotations.split_whitespace().map(|pair| pair.split_once('=').expect("KEY=VALUE"));
+        let annotations: Vec<_> =
+            pairs.map(|(key, value)| format!("external-dns.kubernetes.io/{key}: '{value}'")).collect();
+        let field = if load_balancer.ends_with(".test") { "hostname" } else { "ip" };
+        let service = format!(
+            "{{apiVersion: v1, kind: Service, spec: {{type: LoadBalancer, selector: {{app: web}}}},
+              metadata: {{name: {name}, namespace: shop, creationTimestamp: '2026-01-0{day}T00:00:00Z',
+                          annotations: {{{}}}}},
+              status: {{loadBalancer: {{ingress: [{{{field}: {load_balancer}}}]}}}}}}",
+            annotations.join(", ")
+        );
+        self.set_ready(files, true);
+        files.put(&format!("members/{cluster}/{name}.yaml"), &service);
+    }
+
+    fn set_ready(self, files: &mut Files, is_ready: bool) {
+        files.put(&format!("members/{}/{}-slice.yaml", self.cluster, self.name), &slice(self.name, is_ready));
+    }
+}
+
+fn federation(services: &[(Service<'_>, &str)]) -> Files {
+    let mut files = Files::new(SOURCES);
+    for (service, annotations) in services {
+        service.put(&mut files, annotations);
+    }
+    files
+}
+
+fn host() -> OwnerName {
+    HOST.parse().expect("a name")
+}
+
+/// Lists the record sets as `IDENTIFIER=VALUES:TARGETS`, with only the last octet of an address.
+fn sets_in(view: ServedView<'_>) -> String {
+    let Some(NameAnnotations::Sets(sets)) = view.annotations_at(&host()) else { return String::new() };
+    let describe = sets.iter().map(|set| {
+        let values: Vec<_> = set.routing.properties.values().map(String::as_str).collect();
+        let targets: Vec<_> = set.targets.iter().map(|one| one.target.to_string().replace("192.0.2.", "")).collect();
+        format!("{}={}:{}", set.routing.set_identifier, values.join(","), targets.join(","))
+    });
+    describe.collect::<Vec<_>>().join(" ")
+}
+
+fn sets(files: &Files) -> String {
+    sets_in(files.engine.default_view())
+}
+
+fn problems(files: &Files) -> Vec<(Reason, Severity)> {
+    files.engine.inspect().problems().iter().map(|one| (one.reason, one.severity)).collect()
+}
+
+fn set_cluster(files: &mut Files, name: &str, ready: &str, annotations: &str) {
+    let cluster = format!(
+        "{{apiVersion: core.kubefed.io/v1beta1, kind: KubeFedCluster,
+          metadata: {{name: {name}, namespace: kube-federation-system, annotations: {{{annotations}}}}},
+          status: {{region: us, zones: [us1], conditions: [{{type: Ready, status: '{ready}'}}]}}}}"
+    );
+    files.put(&format!("host/{name}.yaml"), &cluster);
+}
+
+fn make_ohio_unready(files: &mut Files) {
+    OHIO.set_ready(files, false);
+}
+
+fn lose_ohio(files: &mut Files) {
+    set_cluster(files, "ohio", "False", "");
+    files.wait(600);
+}
+
+fn cordon_ohio(files: &mut Files) {
+    set_cluster(files, "ohio", "True", "mcdns.io/cordon: 'true'");
+}
+
+fn drain(files: &mut Files, spec: &str) {
+    let drain = format!(
+        "{{apiVersion: mcdns.io/v1alpha1, kind: Drain, metadata: {{name: ohio, namespace: kube-federation-system}},
+          spec: {{cluster: ohio, over: 0s, {spec}}}}}"
+    );
+    files.put("host/drain.yaml", &drain);
+    (0..4).for_each(|_| files.wait(600));
+}
+
+fn drain_ohio(files: &mut Files) {
+    drain(files, "");
+}
+
+#[rstest]
+#[case::weights("aws-weight=100", "aws-weight=0", "a=100:1 b=0:2", "b=0:2")]
+#[case::failover("aws-failover=PRIMARY", "aws-failover=SECONDARY", "a=PRIMARY:1 b=SECONDARY:2", "b=SECONDARY:2")]
+fn a_standby_is_published_and_takes_over(
+    #[case] of_ohio: &str,
+    #[case] of_paris: &str,
+    #[case] before: &str,
+    #[case] after: &str,
+    #[values(make_ohio_unready, lose_ohio, cordon_ohio, drain_ohio)] event: fn(&mut Files),
+) {
+    let mut files =
+        federation(&[(OHIO, &format!("set-identifier=a {of_ohio}")), (PARIS, &format!("set-identifier=b {of_paris}"))]);
+    assert_eq!((sets(&files), answers(&files, HOST, 1)), (before.into(), "1".into()));
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
+    assert_eq!(problems(&files), []);
+    event(&mut files);
+    assert_eq!((sets(&files), answers(&files, HOST, 1)), (after.into(), "2".into()));
+}
+
+#[test]
+fn a_canary_shares_the_name_in_its_cluster_while_it_is_ready() {
+    let mut files = federation(&[
+        (OHIO, "set-identifier=a aws-weight=40"),
+        (PARIS, "set-identifier=b aws-weight=50"),
+        (CANARY, "set-identifier=c aws-weight=10"),
+    ]);
+    assert_eq!(sets(&files), "a=40:1 b=50:2 c=10:3");
+    assert_eq!(answers(&files, HOST, 1), "1 3: 50%, 2: 50%");
+    assert_eq!(problems(&files), []);
+    CANARY.set_ready(&mut files, false);
+    assert_eq!(sets(&files), "a=40:1 b=50:2");
+    assert_eq!(answers(&files, HOST, 1), "1: 45%, 2: 55%");
+    CANARY.put(&mut files, "set-identifier=c aws-weight=0");
+    assert_eq!((sets(&files), files.addresses(HOST).len()), ("a=40:1 b=50:2 c=0:3".into(), 2));
+}
+
+#[test]
+fn all_sets_stay_while_none_can_serve() {
+    let mut files = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (PARIS, "set-identifier=b aws-weight=2")]);
+    OHIO.set_ready(&mut files, false);
+    PARIS.set_ready(&mut files, false);
+    assert_eq!(sets(&files), "a=1:1 b=2:2");
+}
+
+#[test]
+fn the_older_object_keeps_an_identifier_also_while_it_is_down() {
+    let mut files = federation(&[(PARIS, "set-identifier=a aws-weight=2"), (OHIO, "set-identifier=a aws-weight=1")]);
+    assert_eq!(sets(&files), "a=1:1 a-paris=2:2");
+    OHIO.set_ready(&mut files, false);
+    assert_eq!(sets(&files), "a-paris=2:2");
+}
+
+#[rstest]
+#[case::none_beside_weights("", "set-identifier=b aws-weight=1", ["", "b=1:2"])]
+#[case::weights_beside_none("set-identifier=a aws-weight=1", "", ["a=1:1", ""])]
+#[case::two_kinds("set-identifier=a aws-weight=1", "set-identifier=b aws-failover=PRIMARY", ["a=1:1", "b=PRIMARY:2"])]
+fn an_object_that_differs_from_the_oldest_is_a_reserve(
+    #[case] of_ohio: &str,
+    #[case] of_paris: &str,
+    #[case] expected: [&str; 2],
+) {
+    let mut files = federation(&[(OHIO, of_ohio), (PARIS, of_paris)]);
+    assert_eq!((sets(&files), answers(&files, HOST, 1)), (expected[0].into(), "1".into()));
+    assert_eq!(problems(&files), [(Reason::RoutingDiffers, Severity::Warning)]);
+    lose_ohio(&mut files);
+    assert_eq!((sets(&files), answers(&files, HOST, 1)), (expected[1].into(), "2".into()));
+}
+
+#[test]
+fn routing_wins_a_tie() {
+    let files = federation(&[(OHIO, ""), (Service { day: 1, ..PARIS }, "set-identifier=b aws-weight=1")]);
+    assert_eq!(sets(&files), "b=1:2");
+}
+
+#[rstest]
+#[case::the_default("aws-geolocation-country-code=*", true)]
+#[case::its_continent("aws-geolocation-continent-code=NA", true)]
+#[case::another_continent("aws-geolocation-continent-code=EU", false)]
+fn a_location_leaves_only_for_a_wider_one(#[case] of_paris: &str, #[case] is_wider: bool) {
+    let of_paris = format!("set-identifier=b {of_paris}");
+    let start = || federation(&[(OHIO, "set-identifier=a aws-geolocation-country-code=US"), (PARIS, &of_paris)]);
+    assert_eq!(problems(&start()), [(Reason::Route53Only, Severity::Info)]);
+    for event in [make_ohio_unready, lose_ohio, drain_ohio] {
+        let mut files = start();
+        event(&mut files);
+        assert_eq!(sets(&files).contains("a=US:1"), !is_wider);
+    }
+    let mut files = start();
+    drain_ohio(&mut files);
+    let report = files.engine.drain_report("ohio", Some(files.now)).expect("a drain");
+    assert_eq!(report.records.iter().any(|(_, effect)| effect.is_blocked()), !is_wider);
+    cordon_ohio(&mut files);
+    assert!(sets(&files).starts_with("b="), "{}", sets(&files));
+}
+
+#[test]
+fn the_destination_of_a_drain_takes_over_the_weight() {
+    let mut files =
+        federation(&[(OHIO, "set-identifier=a aws-weight=200"), (PARIS, "set-identifier=b aws-weight=100")]);
+    drain(&mut files, "to: paris");
+    assert_eq!(sets(&files), "b=255:2");
+}
+
+#[test]
+fn a_traffic_policy_overrides_the_annotations() {
+    let mut files = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (PARIS, "set-identifier=b aws-weight=0")]);
+    files.put(
+        "host/policy.yaml",
+        "{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {name: web, namespace: shop},
+          spec: {targetRefs: [{kind: Service, name: web}]}}",
+    );
+    assert_eq!((files.engine.default_view().annotations_at(&host()), answers(&files, HOST, 1)), (None, "1 2".into()));
+    assert_eq!(problems(&files), [(Reason::IgnoredAnnotation, Severity::Info)]);
+    files.remove("host/policy.yaml");
+    files.wait(60);
+    assert_eq!(sets(&files), "a=1:1 b=0:2");
+}
+
+#[rstest]
+fn the_annotations_apply_only_if_every_report_has_them(#[values(true, false)] is_reported: bool) {
+    let mut reader = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (PARIS, "set-identifier=b aws-weight=0")]);
+    reader.restart_without_origins();
+    let mut shard = Shard::default();
+    for key in reader.engine.exporters() {
+        let Some(mut entry) = reader.engine.report_entry(&key) else { continue };
+        if let Entry::Exporter(exporter) = Arc::make_mut(&mut entry)
+            && key.scope == Scope::Member("paris".into())
+            && !is_reported
+        {
+            exporter.exports[0].1.annotated = Annotated::Unreported;
+        }
+        shard.insert(key, entry);
+    }
+    let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
+    let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredService };
+    let mut files = Files::new(SOURCES);
+    files.engine.substitute(Substitution {
+        report,
+        lists: ["ohio", "paris"].map(list).into(),
+        ..Substitution::default()
+    });
+    files.wait(0);
+    assert_eq!(sets(&files), if is_reported { "a=1:1 b=0:2" } else { "" });
+    assert_eq!(problems(&files).contains(&(Reason::RoutingUnreported, Severity::Warning)), !is_reported);
+}
+
+#[rstest]
+#[case::without_views(&[], &["a=1:1"])]
+#[case::with_views(&["private", "public"], &["c=9:10.0.0.3", "a=1:1"])]
+fn an_internal_load_balancer_stays_out_of_public_answers(
+    #[case] views: &[&str],
+    #[case] expected: &[&str],
+    #[values("ohio", "paris")] cluster: &str,
+    #[values(1, 3)] day: u8,
+) {
+    let mut files = Files::with_views(SOURCES, views);
+    Service { day: 2, ..OHIO }.put(&mut files, "set-identifier=a aws-weight=1");
+    Service { cluster, day, load_balancer: "10.0.0.3", ..CANARY }.put(&mut files, "set-identifier=c aws-weight=9");
+    assert_eq!(files.engine.served().map(sets_in).collect::<Vec<_>>(), expected);
+    OHIO.set_ready(&mut files, false);
+    assert_eq!(files.engine.served().map(sets_in).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn a_name_waits_for_the_load_balancer_of_a_set_without_weight() {
+    let canary = Service { load_balancer: "lb.test", ..CANARY };
+    let mut files = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (canary, "set-identifier=c aws-weight=0")]);
+    assert!(published(&files).ends_with("unsettled"));
+    resolve(&mut files, "lb.test", &["192.0.2.3"]);
+    assert_eq!((published(&files), sets(&files)), ("A".into(), "a=1:1 c=0:lb.test".into()));
+}
+
+#[rstest]
+#[case::no_identifier("aws-weight=1", "has no effect without a set identifier")]
+#[case::an_invalid_weight("set-identifier=a aws-weight=300", "write 0 to 255")]
+#[case::a_typo("set-identifier=a aws-wieght=1", "did you mean `aws-weight`?")]
+fn a_mistake_is_named_and_the_name_is_served(#[case] annotations: &str, #[case] expected: &str) {
+    let files = federation(&[(OHIO, annotations)]);
+    assert!(files.findings().contains(expected), "{}", files.findings());
+    assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
+}
+
+#[test]
+fn other_properties_adjust_the_merged_records() {
+    let files = federation(&[(OHIO, "set-identifier=a alias=true"), (PARIS, "alias=false")]);
+    let Some(NameAnnotations::Adjustments(by_cluster)) = files.engine.default_view().annotations_at(&host()) else {
+        panic!("no adjustments");
+    };
+    assert!(by_cluster.iter().map(|(cluster, routing)| (&**cluster, routing.is_alias())).eq([("ohio", true)]));
+    assert!(problems(&files).iter().all(|(_, severity)| *severity == Severity::Info));
+}
+
+/// The types that publishers get at [`HOST`], and whether they must wait.
+fn published(files: &Files) -> String {
+    let names = files.engine.default_view().wanted_names(&"example.com".parse().expect("a name"));
+    let Some(wanted) = names.iter().find(|one| one.owner == host()) else { return String::new() };
+    let types = wanted.rrsets.iter().map(|rrset| rrset.record_type.to_string());
+    types.chain(wanted.unsettled.as_ref().map(|_| "unsettled".to_owned())).collect::<Vec<_>>().join(" ")
+}
+
+#[rstest]
+#[case::in_all_clusters("target=cdn.test", "CNAME")]
+#[case::another_name("target=other.test", "A")]
+#[case::two_names("target=cdn.test,other.test", "A")]
+#[case::a_load_balancer("", "A")]
+fn publishers_get_one_written_name_as_a_cname(#[case] of_paris: &str, #[case] expected: &str) {
+    let mut files = federation(&[(OHIO, "target=cdn.test"), (PARIS, of_paris)]);
+    resolve(&mut files, "cdn.test", &["192.0.2.7"]);
+    resolve(&mut files, "other.test", &["192.0.2.8"]);
+    assert_eq!(published(&files), expected);
+    assert!(files.addresses(HOST).contains(&"192.0.2.7".to_owned()));
+}
+
+#[test]
+fn a_cname_needs_no_addresses_and_keeps_its_ttl() {
+    let mut files = federation(&[(OHIO, "target=tunnel.test ttl=300")]);
+    assert_eq!(published(&files), "CNAME");
+    resolve(&mut files, "tunnel.test", &[]);
+    files.wait(3600);
+    let wanted = files.engine.default_view().wanted_name(&"example.com".parse().expect("a name"), &host());
+    assert_eq!(wanted.and_then(|one| Some(one.rrset(RecordType::CNAME)?.ttl)), Some(300));
+    cordon_ohio(&mut files);
+    assert_eq!(published(&files), "");
+}
+
+#[test]
+fn only_a_name_of_mcdns_or_from_a_status_is_followed() {
+    let files = federation(&[(Service { load_balancer: "lb.test", ..OHIO }, ""), (PARIS, "target=cdn.test")]);
+    let follows = |target: &str| files.engine.default_view().follows_target(&host(), &target.parse().expect("a name"));
+    assert_eq!(["lb.test", HOST, "cdn.test", "other.example.com"].map(follows), [true, true, false, false]);
+}
