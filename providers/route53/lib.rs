@@ -12,6 +12,7 @@
 //!
 //! * `wire`: converts record sets to and from the API's types.
 //! * `alias`, `translate`, `routing`: ALIAS records for host names of AWS, and routing policies.
+//! * `annotations`, `adjustments`: the provider annotations of external-dns.
 //! * `policy`, `geolocation`, `tree`: traffic policies and their client rules as nested record sets.
 //! * `nested`, `checks`: the additional DNS names that store the inner sets, and the health checks.
 //! * `batch`, `submission`: builds the requests of a batch, and sends them.
@@ -33,7 +34,9 @@
 
 mod access;
 mod access_denied;
+mod adjustments;
 mod alias;
+mod annotations;
 mod batch;
 mod checks;
 mod client;
@@ -74,8 +77,8 @@ use mcdns_model::{
 };
 use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome, PublishError, Publisher, ReadName,
-    RoutedName, RulesAtName, SettingError, Translation, Unpublishable, ZoneStore,
+    AnnotationRouter, AnnotationsAtName, ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome,
+    PublishError, Publisher, ReadName, RoutedName, RulesAtName, SettingError, Translation, Unpublishable, ZoneStore,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -213,6 +216,13 @@ impl ClientRouter for Route53 {
     }
 }
 
+impl AnnotationRouter for Route53 {
+    fn translate_annotated(&self, name: &RoutedName, at: AnnotationsAtName<'_>) -> Result<Translation, Unpublishable> {
+        self.check_not_delegated(&name.wanted.apex)?;
+        self.with_translator(&name.wanted.apex, |translator| translator.annotated(name, at))
+    }
+}
+
 impl Publisher for Route53 {
     fn name(&self) -> &str {
         &self.name
@@ -232,6 +242,10 @@ impl Publisher for Route53 {
     }
 
     fn client_router(&self) -> Option<&dyn ClientRouter> {
+        Some(self)
+    }
+
+    fn annotation_router(&self) -> Option<&dyn AnnotationRouter> {
         Some(self)
     }
 

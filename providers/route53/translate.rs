@@ -29,6 +29,7 @@ use crate::{
     batch::{Limits, Size},
     checks::Checks,
     nested,
+    routing::Origin,
     settings::Settings,
     wire::{EVALUATE, HEALTH_CHECK, TARGET_ZONE, WEIGHT, encode},
     zones::HostedZone,
@@ -69,18 +70,18 @@ impl Translator<'_> {
         self.translate_with(name, self.native(name).sets)
     }
 
-    /// Like [`Translator::translate`], given the address sets that express the name's policy, if any.
+    /// Like [`Translator::translate`], given the address sets that express the name's policy or annotations, if any.
     pub(crate) fn translate_with(
         &self,
         name: &RoutedName,
-        of_policy: Option<Vec<RecordSet>>,
+        address_sets: Option<Vec<RecordSet>>,
     ) -> Result<Translation, Unpublishable> {
         let (wanted, mut ignored) = (name.unrouted(), Vec::new());
         if nested::base_name(&wanted.owner).is_some() {
             return refused("names that start with _mcdns- and a number are reserved for nested routing".to_owned());
         }
-        let mut sets = self.routed(name, &mut ignored)?;
-        let instead = of_policy.or_else(|| self.addresses(&wanted, sets.is_empty()));
+        let mut sets = self.routed(name, Origin::Entries, &mut ignored)?;
+        let instead = address_sets.or_else(|| self.addresses(&wanted, sets.is_empty()));
         let kept =
             wanted.rrsets.iter().filter(|one| instead.is_none() || type_family(one.record_type) != RecordType::A);
         sets.extend(kept.map(RecordSet::of_rrset));
@@ -127,18 +128,29 @@ impl Translator<'_> {
     /// The aliases, or with `preferCname` the CNAME, to publish instead of a name's address records or CNAME; `None` to
     /// publish those unchanged. `is_unrouted` says that the name has no sets with routing properties, which would rule
     /// out a CNAME.
-    fn addresses(&self, wanted: &WantedName, is_unrouted: bool) -> Option<Vec<RecordSet>> {
+    pub(crate) fn addresses(&self, wanted: &WantedName, is_unrouted: bool) -> Option<Vec<RecordSet>> {
+        if !self.settings.prefer_cname {
+            return self.alias_sets(wanted, |host| self.alias_zone(host).map(str::to_owned));
+        }
+        let hosts = hosts(wanted)?;
+        let (_, host) = hosts.first()?;
+        let is_only_host = hosts.iter().all(|(_, other)| other == host);
+        let alone = is_unrouted && wanted.rrsets.iter().all(|rrset| is_address(rrset.record_type));
+        let cname = RecordSet::data(RecordType::CNAME, wanted.ttl, [host.as_wire().into()]);
+        (is_only_host && alone && !wanted.is_apex()).then(|| vec![cname])
+    }
+
+    /// The aliases to all targets of a name; `None` unless `hosted_zone` knows the hosted zone of each.
+    pub(crate) fn alias_sets(
+        &self,
+        wanted: &WantedName,
+        hosted_zone: impl Fn(&OwnerName) -> Option<String>,
+    ) -> Option<Vec<RecordSet>> {
         let hosts = hosts(wanted)?;
         let distinct: BTreeSet<&OwnerName> = hosts.iter().map(|(_, host)| host).collect_btree();
-        if self.settings.prefer_cname {
-            let [host] = distinct.into_iter().collect::<Vec<_>>()[..] else { return None };
-            let alone = is_unrouted && wanted.rrsets.iter().all(|rrset| is_address(rrset.record_type));
-            let cname = RecordSet::data(RecordType::CNAME, wanted.ttl, [host.as_wire().into()]);
-            return (alone && !wanted.is_apex()).then(|| vec![cname]);
-        }
         let aliases: SortedMap<&OwnerName, RecordSet> = distinct
             .into_iter()
-            .map(|host| Some((host, self.alias(&wanted.owner, host, self.alias_zone(host)?))))
+            .map(|host| Some((host, self.alias(&wanted.owner, host, &hosted_zone(host)?))))
             .collect::<Option<_>>()?;
         if let [alias] = aliases.values().collect::<Vec<_>>()[..] {
             return Some(
@@ -179,6 +191,11 @@ impl Translator<'_> {
         zone_of(host, self.partition, &self.settings.alias_zones).filter(|_| self.allows_alias(host))
     }
 
+    /// The ID of the hosted zone that is written to, if `host` is in it.
+    pub(crate) fn own_zone_of(&self, host: &OwnerName) -> Option<&str> {
+        self.zone.filter(|zone| host.is_at_or_below(&zone.name)).map(|zone| zone.id.as_str())
+    }
+
     /// An alias of type A.
     pub(crate) fn alias(&self, owner: &OwnerName, host: &OwnerName, zone: &str) -> RecordSet {
         let evaluate = self.settings.evaluates(owner) && !is_cloudfront(host);
@@ -209,7 +226,7 @@ pub(crate) fn host_name(target: &Target) -> Option<OwnerName> {
 
 /// The host names behind all addresses of a name, each once and with its cluster; `None` if some address has no host
 /// name.
-fn hosts(wanted: &WantedName) -> Option<SortedSet<(String, OwnerName)>> {
+pub(crate) fn hosts(wanted: &WantedName) -> Option<SortedSet<(String, OwnerName)>> {
     if let Some(cname) = wanted.rrset(RecordType::CNAME) {
         let target = rdata_target(RecordType::CNAME, cname.data().first()?)?;
         return Some([(String::new(), target)].into());

@@ -12,7 +12,8 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{
-    Engine, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation,
+    Engine, NameAnnotations, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator,
+    UnknownLocation,
 };
 use mcdns_model::{
     check::OneLine,
@@ -23,7 +24,9 @@ use mcdns_plan::{
     Content, CurrentName, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Urgency, active_targets,
     level, plan, type_family, urgencies,
 };
-use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
+use mcdns_publish::{
+    AnnotatedNames, AnnotationsAtName, Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName,
+};
 use mcdns_runtime::plural;
 
 /// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
@@ -36,6 +39,13 @@ struct ZoneChanges<'a> {
     /// The global names and discovered host names that the provider fails over by itself, so that their clients do not
     /// wait for mcdns.
     automatic: &'a BTreeSet<OwnerName>,
+}
+
+/// A desired name with its provider annotations.
+#[derive(PartialEq)]
+struct DesiredName {
+    name: RoutedName,
+    annotations: Option<NameAnnotations>,
 }
 
 /// Estimates the plans of these publishers. Held changes do not count.
@@ -71,8 +81,14 @@ pub(crate) fn simulate(
         let publisher = &*destination.publisher;
         let after = wanted_names(simulator.engine(), views, destination, apex);
         let view = views.engine(simulator.engine(), publisher.name());
-        let translate = |name: &RoutedName| {
-            let mut group = publisher.translate_routed(name).ok()?.group;
+        let translate = |DesiredName { name, annotations }: &DesiredName| {
+            let translation = match publisher.annotation_router().zip(annotations.as_ref()) {
+                Some((router, annotations)) => {
+                    router.translate_annotated(name, AnnotationsAtName { annotations, has_foreign_records: false })
+                }
+                None => publisher.translate_routed(name),
+            };
+            let mut group = translation.ok()?.group;
             if view?.allows_no_endpoints(&name.wanted.owner) {
                 group.ignore_target_health(apex);
             }
@@ -119,15 +135,17 @@ fn wanted_names(
     views: &PublisherViews,
     destination: &Destination,
     apex: &OwnerName,
-) -> SortedMap<OwnerName, RoutedName> {
+) -> SortedMap<OwnerName, DesiredName> {
     let capabilities = destination.publisher.capabilities();
     let Some(view) = views.engine(engine, destination.publisher.name()) else { return SortedMap::new() };
     let omitted = views.omitted(destination.publisher.name());
-    let names = NamesToPublish(&view, destination.empty_levels, omitted).routed(apex, None).into_iter().flatten();
-    let names = names.filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
+    let AnnotatedNames { names, mut annotations } =
+        NamesToPublish(&view, destination.empty_levels, omitted).annotated(apex, None).unwrap_or_default();
+    let names = names.into_iter().filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
         name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
         let wanted = capabilities.fit(name.wanted).ok()??;
-        Some((wanted.owner.clone(), RoutedName { wanted, ..name }))
+        let annotations = annotations.remove(&wanted.owner);
+        Some((wanted.owner.clone(), DesiredName { name: RoutedName { wanted, ..name }, annotations }))
     });
     names.collect()
 }

@@ -54,7 +54,7 @@ pub(crate) fn summaries(admin: &Admin, of_runtime: &[HoldSummary]) -> Vec<HoldSu
 fn of_publishers(admin: &Admin) -> Vec<Hold> {
     let hold = |report: &ZoneReport, held: &HeldChanges| {
         let changes = plural(held.changes.len(), "change");
-        let message = format!("{changes} to {} at {}: {}", report.zone, report.publisher, held.why);
+        let message = format!("{changes} to {} at {}: {}", report.zone, report.publisher, held.summary());
         let mut objects: Vec<String> = held.changes.iter().map(|change| change.owner().to_string()).collect();
         objects.dedup();
         Hold { checksum: held.checksum.clone(), kind: "publisher".to_owned(), message, objects }

@@ -17,7 +17,7 @@ pub struct WantedName {
     pub rrsets: Vec<Rrset>,
     /// Where the addresses in `rrsets` come from: each target of each cluster in use at this name, sorted by cluster,
     /// then target. Empty if the addresses do not come from clusters (static records, fallback CNAMEs, external
-    /// DNSEndpoints).
+    /// DNSEndpoints). If a written target stays a CNAME, these have the addresses that the target resolves to.
     pub targets: Vec<ClusterTarget>,
     /// TTL of the address RRsets, else of the first RRset, in seconds.
     pub ttl: Ttl,

@@ -59,7 +59,7 @@ pub fn to_text(plans: &[Plan]) -> String {
             text_change(&mut out, change, "  ");
         }
         for held in &plan.held {
-            text_line(&mut out, &format!("  held: {}", held.why));
+            text_line(&mut out, &format!("  held: {}", held.summary()));
             text_line(&mut out, &format!("    to release: mcdns.io/release: {}", held.checksum));
             for change in &held.changes {
                 text_change(&mut out, change, "    ");
@@ -96,10 +96,7 @@ pub fn to_markdown(plans: &[Plan]) -> String {
             line(&mut out, &format!("\nChecksum: `{}`", plan.checksum));
         }
         for held in &plan.held {
-            line(
-                &mut out,
-                &format!("\n### Held: {}\n\nRelease: `{}`\n", escaped(&held.why.to_string()), held.checksum),
-            );
+            line(&mut out, &format!("\n### Held: {}\n\nRelease: `{}`\n", escaped(&held.summary()), held.checksum));
             markdown_table(&mut out, &held.changes);
         }
         if !plan.skipped.is_empty() {

@@ -1,9 +1,45 @@
 //! Finds the record sets that would be lost when mcdns takes over a name at a provider: sets of a previous writer, or
 //! without an owner, for which the desired records have no equivalent.
 
-use mcdns_dns::RecordType;
+use mcdns_dns::{OwnerName, RecordType, rdata_target};
 
-use super::{Change, Content, CurrentName, Group, Ownership, RecordSet, type_family};
+use super::{Change, Content, CurrentName, Group, HeldChanges, HeldWhy, Ownership, RecordSet, type_family};
+
+/// A previous writer's CNAME that a change would turn into addresses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FlattenedCname<'a> {
+    /// The name that it points to.
+    pub target: OwnerName,
+    /// The owner ID of the previous writer; empty if the CNAME has no owner.
+    pub former_owner: &'a str,
+}
+
+/// Returns the CNAMEs that `change` would take over and turn into addresses.
+///
+/// That loses nothing if mcdns follows the target, which the records do not show. So the caller decides about the hold.
+pub fn flattened_cnames<'a>(current: &'a CurrentName, change: &'a Change) -> impl Iterator<Item = FlattenedCname<'a>> {
+    taken_over(current, change).filter_map(move |(set, former_owner)| {
+        Some(FlattenedCname { target: flattened_target(set, change)?, former_owner })
+    })
+}
+
+impl HeldChanges {
+    /// Says why the changes are held, and names the first CNAME that a takeover would turn into addresses.
+    #[doc(hidden)]
+    pub fn summary(&self) -> String {
+        let is_takeover = matches!(self.why, HeldWhy::FormerOwner { .. });
+        let mut flattened = self.changes.iter().filter_map(|change| {
+            let target = change.before()?.group.sets().iter().find_map(|set| flattened_target(set, change))?;
+            Some((change.owner(), target))
+        });
+        match flattened.next() {
+            Some((name, target)) if is_takeover => {
+                format!("{}: addresses would replace the CNAME from {name} to {target}", self.why)
+            }
+            _ => self.why.to_string(),
+        }
+    }
+}
 
 /// Returns each set that `change` would delete or strip of its routing policy (such as a weight), with its former owner
 /// (empty if it has none).
@@ -11,11 +47,25 @@ pub(super) fn discarded<'a>(
     current: &'a CurrentName,
     change: &'a Change,
 ) -> impl Iterator<Item = (&'a RecordSet, &'a str)> {
+    taken_over(current, change).filter(move |(set, _)| !change.after().is_some_and(|after| reproduces(after, set)))
+}
+
+/// Returns each set that `change` takes over, with its former owner (empty if it has none).
+fn taken_over<'a>(current: &'a CurrentName, change: &'a Change) -> impl Iterator<Item = (&'a RecordSet, &'a str)> {
     current.all_sets().filter_map(move |(set, ownership)| {
         let owner = current.former_owner(ownership).or((*ownership == Ownership::Unowned).then_some(""))?;
         change.before()?.group.set(set.record_type, set.identifier.as_deref())?;
-        (!change.after().is_some_and(|after| reproduces(after, set))).then_some((set, owner))
+        Some((set, owner))
     })
+}
+
+/// Returns the target of a CNAME set that `change` turns into addresses. An alias to the same target still follows it.
+fn flattened_target(set: &RecordSet, change: &Change) -> Option<OwnerName> {
+    let (RecordType::CNAME, Content::Data(data)) = (set.record_type, &set.content) else { return None };
+    let target = rdata_target(RecordType::CNAME, data.first()?)?;
+    let after = change.after()?;
+    let has_alias = after.sets().iter().any(|new| matches!(&new.content, Content::Alias(host) if *host == target));
+    (after.has_address() && !has_alias).then_some(target)
 }
 
 /// True if `after` has a successor of the set with the same routing policy. Values and TTL may differ.

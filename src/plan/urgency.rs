@@ -96,12 +96,13 @@ pub fn level(apex: &OwnerName, owner: &OwnerName) -> Option<(Urgency, OwnerName)
     Some((urgency, labels.iter().rev().skip(below).try_fold(apex.clone(), |name, label| name.child(label)).ok()?))
 }
 
-/// The addresses and host names of a group in wire format, except those with weight 0.
+/// The addresses and host names of a group in wire format, except those with weight 0 beside a higher weight.
 pub fn active_targets(group: &Group) -> SortedSet<&[u8]> {
+    let has_positive_weight = group.sets().iter().any(|set| set.weight().is_some_and(|weight| weight != "0"));
     let mut targets = SortedSet::new();
     for set in group.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A) {
         match &set.content {
-            _ if set.weight() == Some("0") => {}
+            _ if has_positive_weight && set.weight() == Some("0") => {}
             Content::Alias(host) => targets.extend([host.as_wire()]),
             Content::Data(data) => targets.extend(data.iter().map(|one| &**one)),
         }

@@ -15,6 +15,7 @@ mod delegations;
 mod fallbacks;
 mod handover;
 mod name_servers;
+mod named_targets;
 mod omitted;
 mod other_writers;
 mod outdated;
@@ -26,26 +27,30 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
+use mcdns_engine::NameAnnotations;
 use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
     steering::Target,
 };
 use mcdns_plan::{
-    CurrentZone, Desired, Group, HeldChanges, HeldWhy, Infrastructure, Omission, Plan, Policy, SkipReason, Skipped,
-    WantedName, plan_with_omissions, type_family,
+    CurrentName, CurrentZone, Desired, Group, HeldChanges, HeldWhy, Infrastructure, Omission, Plan, Policy, SkipReason,
+    Skipped, WantedName, plan_with_omissions, type_family,
 };
 
 use self::{
     added_fields::{AddedFields, Translated},
     fallbacks::{flatten_blocked_fallbacks, skipped_levels},
     name_servers::protect_name_servers,
+    named_targets::{hold_flattened_cnames, resolve_blocked_targets},
     omitted::{explain_deletions, keep_omitted},
-    other_writers::{check_other_writers, hold_last_addresses},
+    other_writers::{check_other_writers, has_foreign_records, hold_last_addresses},
     outdated::Restrictions,
     partial::keep_unread_addresses,
 };
 use crate::{
-    Cause, Limitation, RatedLimitation, RoutedName, Translation, WantedSource,
+    AnnotatedNames, AnnotationRouter, AnnotationsAtName, Cause, Limitation, RatedLimitation, RoutedName, Translation,
+    WantedSource,
+    annotations::AnnotationsByName,
     config::ZoneConfig,
     lease::{ZoneLease, record_name},
     notices::{Notice, NoticesByName},
@@ -102,6 +107,7 @@ pub(crate) struct DesiredRecords {
 pub(crate) struct Draft<'a> {
     inputs: Inputs<'a>,
     wanted: Vec<RoutedName>,
+    annotations: AnnotationsByName,
     desired: DesiredRecords,
     /// Records for names that cannot be computed from complete data: the published records, minus the targets that this
     /// site knows should no longer be used. They override the desired records of those names.
@@ -112,7 +118,7 @@ pub(crate) struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// Fetches the desired names with `wanted`.
-    pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<Vec<RoutedName>>) -> Self {
+    pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<AnnotatedNames>) -> Self {
         let Inputs { zone, source, names, current, lease, last_skipped, with_health_checks, .. } = inputs;
         // Check for completeness before fetching the names. In the other order, the source could become complete in
         // between, and a partial list would be taken as complete.
@@ -125,8 +131,9 @@ impl<'a> Draft<'a> {
         };
         let mut wanted = wanted.unwrap_or_default();
         let may_delete = zone.options.policy == Policy::Sync && incomplete.is_none() && restrictions.is_none();
-        desired.omitted_levels = keep_omitted(inputs, may_delete, &mut wanted);
-        flatten_blocked_fallbacks(zone, source, &mut wanted, current, &mut desired);
+        desired.omitted_levels = keep_omitted(inputs, may_delete, &mut wanted.names);
+        resolve_blocked_targets(zone, &mut wanted.names, current);
+        flatten_blocked_fallbacks(zone, source, &mut wanted.names, current, &mut desired);
         desired.related.extend(names.into_iter().flat_map(|names| skipped_levels(zone, last_skipped, names)));
         let known =
             if incomplete.is_some() && desired.zone_known { source.known_targets(names) } else { BTreeMap::new() };
@@ -134,11 +141,12 @@ impl<'a> Draft<'a> {
             .as_mut()
             .map(|restrictions| restrictions.restrict_names(zone, source, names, &mut wanted, &known, current));
         let routed = keep_unread_addresses(zone, &mut wanted, &known, current);
+        let AnnotatedNames { names: mut wanted, annotations } = wanted;
         for policy in wanted.iter_mut().filter(|_| !with_health_checks).filter_map(|name| name.policy.as_mut()) {
             Arc::make_mut(policy).check = None;
         }
         let reduced = routed.into_iter().chain(reduced.into_iter().flatten()).collect_btree();
-        Self { inputs, wanted, desired, reduced, incomplete, restrictions }
+        Self { inputs, wanted, annotations, desired, reduced, incomplete, restrictions }
     }
 
     /// Removes the names of these child zones.
@@ -189,9 +197,9 @@ impl<'a> Draft<'a> {
     /// Returns the plan. It still includes changes that the provider has recently refused, and those that the deletion
     /// guard will hold.
     pub(crate) fn finish(self) -> (Plan, DesiredRecords) {
-        let Self { inputs, wanted, mut desired, reduced, incomplete, restrictions } = self;
+        let Self { inputs, wanted, annotations, mut desired, reduced, incomplete, restrictions } = self;
         let Inputs { zone, source, names, current, .. } = inputs;
-        translate(inputs, wanted, &mut desired);
+        translate(inputs, wanted, &annotations, &mut desired);
         desired.records.extend(reduced.into_iter().map(|(owner, records)| {
             let records = with_strict_sets(inputs, &owner, records);
             (owner, records)
@@ -207,6 +215,7 @@ impl<'a> Draft<'a> {
         let mut plan = protect_name_servers(zone, plan, source, current);
         explain_deletions(&mut plan.changes, &desired.omitted_levels);
         hold_last_addresses(&plan, current, &mut desired);
+        hold_flattened_cnames(source, &plan, current, &mut desired);
         let deleted = plan.changes.iter().filter(|change| change.after().is_none());
         let deleted: BTreeSet<OwnerName> = deleted.map(|change| change.owner().clone()).collect_btree();
         if !deleted.is_empty() && restrictions.as_ref().is_none_or(Restrictions::knows_all_sites) {
@@ -255,18 +264,28 @@ impl DesiredRecords {
 }
 
 /// Translates names into the publisher's form.
-fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<RoutedName>, desired: &mut DesiredRecords) {
+fn translate(
+    Inputs { zone, source, current, .. }: Inputs<'_>,
+    fitting: Vec<RoutedName>,
+    annotations: &AnnotationsByName,
+    desired: &mut DesiredRecords,
+) {
     // Find the aliases of workloads that may scale to zero. The provider must not evaluate their target health: an idle
     // load balancer counts as unhealthy, and would never get the request that wakes the workload.
     let has_host_name =
-        |name: &&RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
+        |name: &RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
+    let may_have_alias = |name: &&RoutedName| has_host_name(name) || annotations.contains_key(&name.wanted.owner);
     let aliases: BTreeSet<_> =
-        fitting.iter().filter(has_host_name).map(|name| name.wanted.owner.clone()).collect_btree();
+        fitting.iter().filter(may_have_alias).map(|name| name.wanted.owner.clone()).collect_btree();
     let may_be_idle = if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) };
     let added_fields = AddedFields::fetch(&*zone.publisher, source, &fitting);
     for mut name in fitting {
         let existing = current.names.get(&name.wanted.owner);
-        let Translated { translation, mut omissions, limitations } = added_fields.translate(&mut name, existing);
+        let Translated { translation, mut omissions, limitations } =
+            match zone.publisher.annotation_router().zip(annotations.get(&name.wanted.owner)) {
+                Some((router, annotations)) => translate_annotated(router, &name, annotations, existing),
+                None => added_fields.translate(&mut name, existing),
+            };
         if let Some(policy) = &name.policy {
             let output = format!("publisher {}", zone.publisher.name());
             let rated = |(message, severity)| RatedLimitation {
@@ -289,6 +308,18 @@ fn translate(Inputs { zone, source, current, .. }: Inputs<'_>, fitting: Vec<Rout
         };
         desired.records.insert(owner, records);
     }
+}
+
+/// Translates a name with provider annotations. Such a name has no TrafficPolicy, and therefore no limitations.
+fn translate_annotated(
+    router: &dyn AnnotationRouter,
+    name: &RoutedName,
+    annotations: &NameAnnotations,
+    existing: Option<&CurrentName>,
+) -> Translated {
+    let at = AnnotationsAtName { annotations, has_foreign_records: existing.is_some_and(has_foreign_records) };
+    let (translation, omissions) = name.largest_part(existing, |part| router.translate_annotated(part, at));
+    Translated { translation, omissions, limitations: Vec::new() }
 }
 
 /// Restores the record sets of client rules with `whenDown: Stay`, if removing targets from a published name has
@@ -342,7 +373,7 @@ mod tests {
             held: &[],
             with_health_checks: true,
         };
-        let mut draft = Draft::new(inputs, || source.routed_names(&zone.apex, None));
+        let mut draft = Draft::new(inputs, || source.annotated_names(&zone.apex, None));
         draft.exclude(&[&name("child")]);
         draft.fit(SortedMap::new());
         let (plan, desired) = draft.finish();

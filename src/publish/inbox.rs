@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use crate::{
-    Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
+    AnnotatedNames, Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
     guard::HeldTeams,
     lag::{Lag, LagTracker},
@@ -243,6 +243,14 @@ impl WantedSource for SourceWithCauses {
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         self.source.routed_names(apex, owners)
+    }
+
+    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
+        self.source.annotated_names(apex, owners)
+    }
+
+    fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
+        self.source.unfollowed_cnames(cnames)
     }
 
     fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {

@@ -17,6 +17,7 @@
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
+mod annotations;
 mod apply;
 mod budget;
 mod cache;
@@ -66,6 +67,8 @@ pub mod usage;
 mod views;
 mod zone;
 
+#[doc(hidden)]
+pub use annotations::{AnnotatedNames, AnnotationRouter, AnnotationsAtName};
 pub use apply::{Applied, apply_changes};
 #[doc(hidden)]
 pub use budget::Budget;
@@ -101,6 +104,8 @@ pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, Zon
 pub use publishing::NamesToPublish;
 pub use publishing::{EngineSource, Publishing, ReportChanges, WithEngine};
 pub use quarantine::Quarantined;
+#[doc(hidden)]
+pub use records::address_rrsets;
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
 pub use section::{Overlap, SettingError, parse_section};

@@ -82,6 +82,12 @@ pub trait Publisher: Send + Sync + 'static {
         None
     }
 
+    /// Set if the provider can publish the provider annotations of external-dns. Otherwise it gets the plain records.
+    #[doc(hidden)]
+    fn annotation_router(&self) -> Option<&dyn crate::AnnotationRouter> {
+        None
+    }
+
     /// After targets were removed from a group, removes the alias sets that pointed at the removed sets.
     fn without_dangling_sets(&self, group: Group) -> Group {
         group

@@ -30,8 +30,8 @@ use mcdns_plan::{GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
-    PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    AnnotatedNames, Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone,
+    Publisher, PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
     levels::{OmittedLevels, repair_fallback},
@@ -137,6 +137,20 @@ impl NamesToPublish<'_> {
         Some(self.with_routing(owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?))
     }
 
+    /// Like [`Self::routed`], with the provider annotations of external-dns.
+    pub fn annotated(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
+        let names = self.routed(apex, owners)?;
+        let of_records = names.iter().filter(|name| name.wanted.record.is_some()).map(|name| &name.wanted.owner);
+        let annotations = of_records.filter_map(|owner| Some((owner.clone(), self.0.annotations_at(owner)?))).collect();
+        Some(AnnotatedNames { names, annotations })
+    }
+
+    /// See [`WantedSource::unfollowed_cnames`].
+    pub fn unfollowed(self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
+        let unfollowed = cnames.into_iter().filter(|(name, target)| !self.0.follows_target(name, target));
+        unfollowed.map(|(name, _)| name).collect()
+    }
+
     /// The records to publish for the omitted levels among `owners` while they cannot be deleted. An empty level
     /// therefore always gets a fallback CNAME, even if the publisher normally deletes empty levels.
     pub fn omitted(self, owners: &[OwnerName]) -> Vec<RoutedName> {
@@ -184,6 +198,15 @@ impl WantedSource for EngineSource {
 
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).routed(apex, owners))?
+    }
+
+    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
+        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).annotated(apex, owners))?
+    }
+
+    fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
+        let all = cnames.iter().map(|(name, _)| name.clone()).collect();
+        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).unfollowed(cnames)).unwrap_or(all)
     }
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use mcdns_dns::{OwnerName, RecordType, rdata_target};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, rdata_target};
 use mcdns_model::{
     collections::{CollectBTree as _, SortedSet},
-    steering::Target,
+    steering::{ClusterTarget, Target},
 };
 use mcdns_plan::{Change, Content, Group, RecordSet, type_family};
 
@@ -42,6 +42,20 @@ pub(crate) fn target_rdata(target: &Target) -> Option<Vec<u8>> {
         Target::Address(IpAddr::V6(address)) => Some(address.octets().to_vec()),
         Target::HostName(host) => Some(OwnerName::parse(host).ok()?.as_wire().to_vec()),
     }
+}
+
+/// The A and AAAA RRsets with the addresses of these targets. An empty one is left out.
+pub fn address_rrsets(targets: &[ClusterTarget], ttl: Ttl) -> Vec<Rrset> {
+    let mut ipv4: Vec<Box<[u8]>> = Vec::new();
+    let mut ipv6: Vec<Box<[u8]>> = Vec::new();
+    for address in targets.iter().flat_map(|one| &one.addresses) {
+        match address {
+            IpAddr::V4(address) => ipv4.push(address.octets().into()),
+            IpAddr::V6(address) => ipv6.push(address.octets().into()),
+        }
+    }
+    let families = [(RecordType::A, ipv4), (RecordType::AAAA, ipv6)].into_iter().filter(|(_, data)| !data.is_empty());
+    families.map(|(record_type, data)| Rrset::new(record_type, ttl, data)).collect()
 }
 
 /// The target of a CNAME or alias.

@@ -174,7 +174,7 @@ impl ZoneReport {
             }
             let held = |held: &&HeldChanges| held.changes.iter().any(|change| change.owner() == name);
             if let Some(held) = self.held.iter().find(held) {
-                let message = format!("{name}: {}; to release: mcdns.io/release: {}", held.why, held.checksum);
+                let message = format!("{name}: {}; to release: mcdns.io/release: {}", held.summary(), held.checksum);
                 return condition("False", "Held", message);
             }
             if let Some(skipped) = self.skipped.iter().find(|skipped| skipped.owner == *name) {
@@ -219,7 +219,7 @@ impl ZoneReport {
         let condition = |status, reason, message| PublishedCondition { status, reason, message };
         if let Some(held) = self.held.first() {
             let more = if self.held.len() > 1 { format!(" (and {} more)", self.held.len() - 1) } else { String::new() };
-            let message = format!("{}{more}; to release: mcdns.io/release: {}", held.why, held.checksum);
+            let message = format!("{}{more}; to release: mcdns.io/release: {}", held.summary(), held.checksum);
             return condition("False", "Held", message);
         }
         if let Some(words) = &self.last_error {

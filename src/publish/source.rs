@@ -13,7 +13,7 @@ use mcdns_engine::RoutedRule;
 use mcdns_model::{NamespacedName, collections::SortedMap, steering::Target, traffic::AddedField};
 use mcdns_plan::WantedName;
 
-use crate::{Cause, RoutedName, delegation::Delegation};
+use crate::{AnnotatedNames, Cause, RoutedName, delegation::Delegation};
 
 /// The source of a zone's desired records. It is queried again for every plan.
 pub trait WantedSource: Send + Sync + 'static {
@@ -35,6 +35,20 @@ pub trait WantedSource: Send + Sync + 'static {
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
         Some(names.into_iter().map(RoutedName::from).collect())
+    }
+
+    /// Like [`WantedSource::routed_names`], with the provider annotations of external-dns.
+    #[doc(hidden)]
+    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
+        self.routed_names(apex, owners).map(AnnotatedNames::from)
+    }
+
+    /// Takes CNAMEs as pairs of name and target, and returns the names whose addresses would not follow that target.
+    /// Their takeover is held.
+    #[doc(hidden)]
+    fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
+        let _ = cnames;
+        Vec::new()
     }
 
     /// The names among `owners` that the `levels` setting omits, with up-to-date records to publish while their

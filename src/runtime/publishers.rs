@@ -28,8 +28,8 @@ use mcdns_model::{
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
-    Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
-    Timing, WantedSource, ZoneReport,
+    AnnotatedNames, Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges,
+    RoutedName, Timing, WantedSource, ZoneReport,
     delegation::Delegation,
     lease::{SiteView, ZoneLease},
 };
@@ -311,6 +311,16 @@ impl WantedSource for DesiredNames {
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let (apex, owners) = (apex.clone(), owners.cloned());
         self.select(move |names| names.routed(&apex, owners.as_ref()))?
+    }
+
+    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
+        let (apex, owners) = (apex.clone(), owners.cloned());
+        self.select(move |names| names.annotated(&apex, owners.as_ref()))?
+    }
+
+    fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
+        let all = cnames.iter().map(|(name, _)| name.clone()).collect();
+        self.select(move |names| names.unfollowed(cnames)).unwrap_or(all)
     }
 
     fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {

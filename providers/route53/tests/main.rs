@@ -2,6 +2,7 @@
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
+mod annotations;
 mod calls;
 mod client_rules;
 mod conformance;

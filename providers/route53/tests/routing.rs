@@ -116,7 +116,7 @@ async fn aliases_are_published_as_written(#[case] lines: &[&str], #[case] expect
 
 #[rstest]
 #[case("green aws/weight=256", "aws/weight is `256`; write 0 to 255")]
-#[case("green aws/region=eu-west-1", "mix latency and weighted routing")]
+#[case("green aws/region=eu-west-1", "mix weighted and latency routing")]
 #[case("green aws/weight=1 aws/failover=PRIMARY", "both weighted and failover")]
 #[case("blue aws/weight=1", "the same setIdentifier have different properties")]
 #[case("", "others have none")]

@@ -22,6 +22,7 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_engine::{AnnotatedSet, NameAnnotations};
 use mcdns_model::{
     ClusterName,
     collections::{CollectBTree as _, SortedSet},
@@ -31,7 +32,7 @@ use mcdns_plan::{Change, Content, CurrentZone, Desired, Group, Ownership, Record
 
 use super::partial::{healthy_targets, merge_addresses, plain_addresses};
 use crate::{
-    RoutedName, WantedSource,
+    AnnotatedNames, RoutedName, WantedSource,
     config::ZoneConfig,
     lease::{Gap, Knowledge, LeaseStatus, ZoneLease},
     records::target_rdata,
@@ -84,7 +85,7 @@ impl<'a> Restrictions<'a> {
         zone: &ZoneConfig,
         source: &dyn WantedSource,
         scope: Option<&BTreeSet<OwnerName>>,
-        names: &mut [RoutedName],
+        AnnotatedNames { names, annotations }: &mut AnnotatedNames,
         known: &BTreeMap<OwnerName, BTreeSet<Target>>,
         current: &CurrentZone,
     ) -> BTreeMap<OwnerName, Desired> {
@@ -118,6 +119,13 @@ impl<'a> Restrictions<'a> {
             let published = existing.filter(|one| one.ownership == Ownership::Ours);
             let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
+            let healthy = healthy_targets(name, annotations);
+            if let Some(NameAnnotations::Sets(sets)) = annotations.get_mut(&owner) {
+                self.restrict_sets(sets, existing.map(|one| one.group.sets()).unwrap_or_default());
+                if sets.is_empty() {
+                    name.wanted.unsettled = Some(self.reason.clone());
+                }
+            }
             let is_writable = if !is_workload {
                 // A name without a workload, such as a static record, is written only if this site has seen it change.
                 // A missing link also looks like a change, so all sites must be known.
@@ -129,14 +137,15 @@ impl<'a> Restrictions<'a> {
                     &BTreeSet::new(),
                 );
                 true
-            } else if let Some(next) = published.and_then(|one| self.failover(zone, source, name, &one.group)) {
+            } else if let Some(next) = published.and_then(|one| self.failover(zone, source, name, &healthy, &one.group))
+            {
                 *name = next;
                 true
             } else if let Some(published) = published {
                 let remaining = if self.may_have_other_writer {
-                    without_failed(zone, source, &published.group, &healthy_targets(name))
+                    without_failed(zone, source, &published.group, &healthy)
                 } else {
-                    self.without_unwanted(zone, name, known.get(&owner), &published.group)
+                    self.without_unwanted(zone, name, &healthy, known.get(&owner), &published.group)
                 };
                 reduced.extend(
                     sets_after_withdrawal(zone, name, &published.group, &remaining).map(|group| self.withdrawal(group)),
@@ -174,6 +183,7 @@ impl<'a> Restrictions<'a> {
         zone: &ZoneConfig,
         source: &dyn WantedSource,
         name: &RoutedName,
+        healthy: &BTreeSet<Target>,
         published: &Group,
     ) -> Option<RoutedName> {
         let mut next = self.knows_all_targets(name).then(|| name.clone())?;
@@ -189,7 +199,7 @@ impl<'a> Restrictions<'a> {
         }
         let failed = source.failed_targets(&name.wanted.owner);
         let has_healthy = next.wanted.targets.iter().any(|one| !failed.contains(&one.target));
-        let remaining = zone.without_targets(published, &(&failed - &healthy_targets(name)));
+        let remaining = zone.without_targets(published, &(&failed - healthy));
         let has_type =
             |group: &Group, wanted: &Rrset| group.sets().iter().any(|set| set.record_type == wanted.record_type);
         let loses_family =
@@ -208,10 +218,11 @@ impl<'a> Restrictions<'a> {
         &self,
         zone: &ZoneConfig,
         name: &RoutedName,
+        healthy: &BTreeSet<Target>,
         known: Option<&BTreeSet<Target>>,
         published: &Group,
     ) -> Group {
-        let healthy: SortedSet<_> = healthy_targets(name).iter().filter_map(target_rdata).collect();
+        let healthy: SortedSet<_> = healthy.iter().filter_map(target_rdata).collect();
         let candidates = name.policy.iter().flat_map(|policy| &policy.candidates).flat_map(|pool| &pool.targets);
         let known: SortedSet<_> =
             candidates.flat_map(possible_rdata).chain(known.into_iter().flatten().filter_map(target_rdata)).collect();
@@ -220,6 +231,26 @@ impl<'a> Restrictions<'a> {
                 || !self.knows_all_targets(name) && !known.contains(target)
                 || OwnerName::from_wire(target).is_ok_and(|host| host.is_at_or_below(&zone.apex))
         })
+    }
+
+    /// Restricts the sets that routing annotations ask for. A set of an outdated cluster gets no new target, and keeps
+    /// the published values of its properties, such as its weight.
+    fn restrict_sets(&self, sets: &mut Vec<AnnotatedSet>, published: &[RecordSet]) {
+        let is_outdated = |one: &ClusterTarget| self.clusters.contains(&one.cluster);
+        for set in sets.iter_mut().filter(|set| set.targets.iter().any(is_outdated)) {
+            set.targets.retain(|one| is_published(one, published));
+            let routing = &mut set.routing;
+            let Some(stored) = published.iter().find(|one| one.identifier.as_ref() == Some(&routing.set_identifier))
+            else {
+                continue;
+            };
+            for (property, value) in &mut routing.properties {
+                if let Some(stored) = stored.properties.get(property) {
+                    value.clone_from(stored);
+                }
+            }
+        }
+        sets.retain(|set| !set.targets.is_empty());
     }
 
     /// Removes the targets of outdated clusters and of the `withheld` pools, unless `sets` already publishes them.

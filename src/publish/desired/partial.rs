@@ -9,13 +9,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
+use mcdns_engine::{AnnotatedSet, NameAnnotations};
 use mcdns_model::{
-    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    collections::{CollectBTree as _, SortedMap, SortedSet, StableSort as _},
     steering::Target,
 };
-use mcdns_plan::{Content, CurrentZone, Desired, Ownership, RecordSet, WantedName, type_family};
+use mcdns_plan::{Content, CurrentZone, Desired, Group, Ownership, RecordSet, WantedName, type_family};
 
-use crate::{RoutedName, config::ZoneConfig};
+use super::named_targets::resolve_named_target;
+use crate::{AnnotatedNames, RoutedName, annotations::AnnotationsByName, config::ZoneConfig, records::target_rdata};
 
 const REASON: &str = "the addresses of unread members stay";
 
@@ -25,7 +27,7 @@ const REASON: &str = "the addresses of unread members stay";
 /// returns those reduced sets instead of adding them to `names`.
 pub(super) fn keep_unread_addresses(
     zone: &ZoneConfig,
-    names: &mut Vec<RoutedName>,
+    AnnotatedNames { names, annotations }: &mut AnnotatedNames,
     known: &BTreeMap<OwnerName, BTreeSet<Target>>,
     current: &CurrentZone,
 ) -> BTreeMap<OwnerName, Desired> {
@@ -36,6 +38,8 @@ pub(super) fn keep_unread_addresses(
         let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
             continue;
         };
+        let has_sets = !annotated_sets(annotations, owner).is_empty();
+        let known = &if has_sets { without_shared_targets(known, &published.group) } else { known.clone() };
         let unread = zone.without_targets(&published.group, known).filtered(|set| zone.leads_to_target(set));
         // The name is no longer desired and has no address of an unread member, so it is an ordinary deletion.
         if unread.is_empty() && !partly_known.contains_key(owner) {
@@ -51,8 +55,12 @@ pub(super) fn keep_unread_addresses(
             name.wanted.unsettled.take_if(|_| has_addresses);
         } else if let Some(unread) = unread.sets().iter().map(plain_addresses).collect::<Option<Vec<_>>>() {
             merge_addresses(&mut name.wanted, unread);
+            // The sets of the members that are read would replace the merged addresses.
+            if has_sets {
+                annotations.remove(owner);
+            }
         } else {
-            let group = zone.without_targets(&published.group, &(known - &healthy_targets(name)));
+            let group = zone.without_targets(&published.group, &(known - &healthy_targets(name, annotations)));
             if group != published.group {
                 routed.insert(owner.clone(), Desired::Group { group, reason: REASON.to_owned() });
             }
@@ -60,6 +68,27 @@ pub(super) fn keep_unread_addresses(
     }
     names.extend(partly_known.into_values());
     routed
+}
+
+/// Returns the record sets that routing annotations ask for at a name.
+fn annotated_sets<'a>(annotations: &'a AnnotationsByName, owner: &OwnerName) -> &'a [AnnotatedSet] {
+    match annotations.get(owner) {
+        Some(NameAnnotations::Sets(sets)) => sets,
+        Some(NameAnnotations::Adjustments(_)) | None => &[],
+    }
+}
+
+/// Leaves out the targets that are published under several set identifiers. One of those sets may belong to an unread
+/// member.
+fn without_shared_targets(known: &BTreeSet<Target>, published: &Group) -> BTreeSet<Target> {
+    let is_shared = |target: &[u8]| {
+        let sets = published.sets().iter().filter(|set| match &set.content {
+            Content::Alias(host) => host.as_wire() == target,
+            Content::Data(data) => data.contains(target),
+        });
+        sets.map(|set| &set.identifier).collect::<SortedSet<_>>().len() > 1
+    };
+    known.iter().filter(|target| !target_rdata(target).is_some_and(|data| is_shared(&data))).cloned().collect_btree()
 }
 
 /// Returns empty, unsettled records for a name that no known workload requests any longer.
@@ -88,6 +117,7 @@ pub(super) fn plain_addresses(set: &RecordSet) -> Option<Rrset> {
 
 /// Adds addresses to a name, in place of any CNAME, and marks the name as settled.
 pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
+    resolve_named_target(wanted);
     wanted.rrsets.retain(|rrset| rrset.record_type != RecordType::CNAME);
     for other in addresses {
         match wanted.rrsets.iter_mut().find(|rrset| rrset.record_type == other.record_type) {
@@ -99,10 +129,12 @@ pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
     (wanted.reason, wanted.unsettled) = (format!("{}; {REASON}", wanted.reason), None);
 }
 
-/// The targets that sets with a routing policy may keep: the active ones and the healthy standbys.
-pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
+/// The targets that sets with a routing policy may keep: the active ones, the healthy standbys, and those of the sets
+/// that routing annotations ask for.
+pub(super) fn healthy_targets(name: &RoutedName, annotations: &AnnotationsByName) -> BTreeSet<Target> {
     let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
-    let all = name.wanted.targets.iter().chain(standbys);
+    let annotated = annotated_sets(annotations, &name.wanted.owner).iter().flat_map(|set| &set.targets);
+    let all = name.wanted.targets.iter().chain(standbys).chain(annotated);
     all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect_btree()
 }
 

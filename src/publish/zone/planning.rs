@@ -19,7 +19,7 @@ use super::{
     reading::{colocated_zones, delegation_servers, list_own_names},
 };
 use crate::{
-    PublishError, Scope, Step, WantedSource,
+    AnnotatedNames, PublishError, Scope, Step, WantedSource,
     desired::{Delegations, DesiredRecords, Draft, Inputs, handover_names, is_in_handover, subscribe_to_handovers},
     guard::Verdict,
     records::is_removal,
@@ -356,7 +356,7 @@ impl PublishedZone {
         let Inputs { zone, source, names, .. } = inputs;
         let mut draft = Draft::new(inputs, || match handover {
             Some(cut) => handover_names(zone, source, cut),
-            None => source.routed_names(&zone.apex, names),
+            None => AnnotatedNames::fetch(&*zone.publisher, source, &zone.apex, names),
         });
         draft.exclude(&colocated_zones(zone).await?);
         let mut servers = SortedMap::new();

@@ -95,7 +95,7 @@ fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Diagnos
         findings.push(Diagnostic::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(WAIT));
     }
     for held in &report.held {
-        let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.why);
+        let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.summary());
         let help = format!(
             "run `mcdns plan`; if that is intended, run `mcdns release {}`, or annotate the Domain with mcdns.io/release: {0}",
             held.checksum

@@ -1,0 +1,105 @@
+//! Translates the record sets that objects ask for with `set-identifier` and a routing annotation, such as
+//! `aws-weight`. They take the path of a DNSEndpoint's entries (see `routing`), in the shape that external-dns gives
+//! them.
+//!
+//! | targets of a set | becomes |
+//! |---|---|
+//! | one AWS host name, or one host name with `alias` | ALIAS, A and AAAA |
+//! | one other host name, or one host name with `preferCname` | CNAME |
+//! | addresses, or several host names | A and AAAA as resolved |
+//!
+//! A CNAME cannot coexist with other records, so either all sets of a name are CNAMEs or none is. Route 53 allows
+//! neither a CNAME nor an alias with multivalue routing.
+
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
+use mcdns_engine::{AnnotatedSet, NameAnnotations};
+use mcdns_model::{Routing, check::shorten, collections::SortedSet, discovery::RoutingKind, steering::ClusterTarget};
+use mcdns_plan::{RoutedSet, type_family};
+use mcdns_publish::{AnnotationsAtName, RoutedName, Translation, Unpublishable, address_rrsets};
+
+use crate::{
+    policy::has_only_pools,
+    routing::Origin,
+    translate::{Translator, host_name},
+};
+
+impl Translator<'_> {
+    /// Translates a name that has provider annotations.
+    pub(crate) fn annotated(&self, name: &RoutedName, at: AnnotationsAtName<'_>) -> Result<Translation, Unpublishable> {
+        if !name.wanted.rrsets.iter().any(|rrset| type_family(rrset.record_type) == RecordType::A) {
+            return self.translate(name);
+        }
+        match at.annotations {
+            NameAnnotations::Adjustments(by_cluster) => self.adjusted(name, by_cluster),
+            NameAnnotations::Sets(sets) if has_only_pools(name) => self.with_sets(name, sets, at.has_foreign_records),
+            NameAnnotations::Sets(_) => {
+                let mut translation = self.translate(name)?;
+                let why =
+                    "the routing annotations have no effect, because the name also has addresses of another source";
+                translation.ignored.push(why.to_owned());
+                Ok(translation)
+            }
+        }
+    }
+
+    fn with_sets(
+        &self,
+        name: &RoutedName,
+        sets: &[AnnotatedSet],
+        has_foreign_records: bool,
+    ) -> Result<Translation, Unpublishable> {
+        check_identifiers(sets)?;
+        let is_alone = !has_foreign_records
+            && !name.wanted.is_apex()
+            && name.routed.is_empty()
+            && name.wanted.rrsets.iter().all(|rrset| type_family(rrset.record_type) == RecordType::A);
+        let uses_cnames = is_alone && sets.iter().all(|set| self.prefers_cname(set));
+        let routed = sets.iter().flat_map(|set| self.entries(set, uses_cnames, name.wanted.ttl)).collect();
+        let entries = RoutedName { wanted: name.wanted.clone(), routed, policy: None };
+        // Like external-dns, drop the properties that do not apply, such as `aws-evaluate-target-health` on a CNAME.
+        let translated = self.routed(&entries, Origin::Annotations, &mut Vec::new())?;
+        self.translate_with(name, Some(translated))
+    }
+
+    /// Whether external-dns would publish a set as a CNAME.
+    fn prefers_cname(&self, set: &AnnotatedSet) -> bool {
+        let is_cname = |host: OwnerName| self.settings.prefer_cname || self.alias_zone(&host).is_none();
+        !set.routing.is_alias() && only_host(set).is_some_and(is_cname)
+    }
+
+    /// Converts a set to the entries that a DNSEndpoint would have for it.
+    fn entries(&self, set: &AnnotatedSet, uses_cnames: bool, ttl: Ttl) -> Vec<RoutedSet> {
+        let mut routing = set.routing.clone();
+        let is_usable = |host: &OwnerName| uses_cnames || set.routing.is_alias() || self.alias_zone(host).is_some();
+        let rrsets = match only_host(set).filter(is_usable) {
+            Some(host) => {
+                routing.properties.entry(Routing::ALIAS.to_owned()).or_insert_with(|| (!uses_cnames).to_string());
+                vec![Rrset::new(RecordType::CNAME, ttl, vec![host.as_wire().into()])]
+            }
+            None => address_rrsets(&set.targets, ttl),
+        };
+        let entry = |rrset: Rrset| RoutedSet { record_type: rrset.record_type, rrset, routing: routing.clone() };
+        rrsets.into_iter().map(entry).collect()
+    }
+}
+
+/// Returns the host name that a set can point to as an alias or a CNAME.
+fn only_host(set: &AnnotatedSet) -> Option<OwnerName> {
+    let first = &set.targets.first()?.target;
+    let is_multivalue = RoutingKind::of(&set.routing.properties) == Some(RoutingKind::Multivalue);
+    let is_other = |one: &ClusterTarget| one.target != *first;
+    if is_multivalue || set.targets.iter().any(is_other) { None } else { host_name(first) }
+}
+
+/// Refuses an identifier that several sets have. Objects with equal annotations are one set, so theirs differ.
+fn check_identifiers(sets: &[AnnotatedSet]) -> Result<(), Unpublishable> {
+    let mut seen = SortedSet::new();
+    let mut identifiers = sets.iter().map(|set| &set.routing.set_identifier);
+    match identifiers.find(|identifier| !seen.insert(*identifier)) {
+        Some(identifier) => Err(Unpublishable(format!(
+            "objects with the set-identifier `{}` have different annotations; give each its own identifier",
+            shorten(identifier)
+        ))),
+        None => Ok(()),
+    }
+}

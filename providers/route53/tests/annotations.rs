@@ -1,0 +1,490 @@
+//! Tests the provider annotations of external-dns, from annotated Services through the engine to Route 53.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::{Arc, Mutex},
+};
+
+use mcdns_core::{
+    discovery::{DiscoveryOptions, SourceKind},
+    dns::OwnerName,
+    model::{
+        ClusterFact, Condition, ConditionStatus, DomainFact, Extension, ExtensionKind, Fact, HostAddressesFact, Kind,
+        Object, ObjectKey, Observation, Scope as ObjectScope, Timestamp,
+    },
+    plan::{GuardOptions, Plan, PlanOptions, WantedName, to_text},
+    records::{EmptyLevels, Engine, Options},
+    steering::Target,
+};
+use mcdns_model::{
+    ResourceKind,
+    report::{ListId, Substitution},
+};
+use mcdns_plan::{Urgency, urgencies};
+use mcdns_publish::{AnnotatedNames, EngineSource, PublishedZone, Scope, WantedSource, battery::TestSite};
+use rstest::rstest;
+use serde_json::{Value, json};
+use support::route53::{RecordSet, Routing};
+
+use crate::fixture::{
+    APEX, Fixture, Writer,
+    federation::{OHIO_LB, TOKYO_LB},
+    manager, name,
+};
+
+const HOST: &str = "web.example.com";
+const CDN: &str = "shop.cdn.test";
+const OTHER_LB: &str = "lb.cloud.test";
+const SYSTEM: &str = "kube-federation-system";
+const FORMER: &str = "\"heritage=external-dns,external-dns/owner=default\"";
+
+/// An engine with the source `annotations`, and the members `a`, `b` and `c`.
+struct Clusters {
+    engine: Arc<Mutex<Engine>>,
+    /// The names that the engine has reported as changed.
+    changed: BTreeSet<OwnerName>,
+}
+
+fn present(key: ObjectKey, fact: Fact) -> Observation {
+    Observation { key, object: Some(Arc::new(Object::new(fact))) }
+}
+
+fn extension(kind: ExtensionKind, cluster: &str, object: &str, fact: Value) -> Observation {
+    let fact: Extension = serde_json::from_value(fact).expect("a fact");
+    present(kind.key(ObjectScope::Member(cluster.into()), "shop", object), fact.to_fact())
+}
+
+impl Clusters {
+    fn new() -> Self {
+        let options = DiscoveryOptions { sources: [SourceKind::Annotations].into(), ..DiscoveryOptions::default() };
+        let engine = Engine::new(Options::default()).with_discovery(options);
+        let mut clusters = Self { engine: Arc::new(Mutex::new(engine)), changed: BTreeSet::new() };
+        let domain = Fact::Domain(DomainFact { domain: APEX.to_owned(), ..DomainFact::default() });
+        clusters.observe(&[present(ObjectKey::host(Kind::Domain, SYSTEM, "fed"), domain)]);
+        for (host, address) in
+            [(OHIO_LB, "52.9.0.1"), (TOKYO_LB, "52.9.0.2"), (CDN, "52.9.0.3"), (OTHER_LB, "52.9.0.4")]
+        {
+            let addresses = [address.parse::<IpAddr>().expect("an address")].into_iter().collect();
+            let fact = Fact::HostAddresses(HostAddressesFact { addresses, ttl: Some(60) });
+            clusters.observe(&[present(ObjectKey::host_addresses(host), fact)]);
+        }
+        for cluster in ["a", "b", "c"] {
+            clusters.set_cordoned(cluster, false);
+            clusters.observe(&[present(ObjectKey::observed_member(&cluster.into()), Fact::Member)]);
+        }
+        clusters
+    }
+
+    /// Like [`Self::new`], but the Services of one member have not been read.
+    fn with_unread(cluster: &str) -> Self {
+        let mut clusters = Self::new();
+        let unknown = [ListId { scope: ObjectScope::Member(cluster.into()), kind: ResourceKind::Service }].into();
+        clusters.engine.lock().expect("an engine").substitute(Substitution { unknown, ..Substitution::default() });
+        clusters.observe(&[]);
+        clusters
+    }
+
+    /// Has a Service for [`HOST`] in `a`, `b` and so on, each given as for [`Self::put`].
+    fn of(services: &[&str]) -> Self {
+        let mut clusters = Self::new();
+        for (cluster, service) in ["a", "b", "c"].into_iter().zip(services) {
+            clusters.put(cluster, "web", service);
+        }
+        clusters
+    }
+
+    fn observe(&mut self, observations: &[Observation]) {
+        let mut engine = self.engine.lock().expect("an engine");
+        let update = engine.observe(observations, Some(Timestamp(0)));
+        let changed = engine.changed_names(&update);
+        self.changed.extend(changed.into_values().flat_map(|zone| zone.names.into_keys()));
+    }
+
+    fn set_cordoned(&mut self, cluster: &str, cordoned: bool) {
+        let ready = Some(Condition { status: ConditionStatus::True, since: None, reason: None });
+        let fact = Fact::Cluster(ClusterFact { ready, cordoned, ..ClusterFact::default() });
+        self.observe(&[present(ObjectKey::host(Kind::Cluster, SYSTEM, cluster), fact)]);
+    }
+
+    /// Writes a ready Service, given as `LOAD-BALANCER[,LOAD-BALANCER] KEY=VALUE...`. Its host name is that of the
+    /// Service in the zone, unless `hostname` is one of the keys.
+    fn put(&mut self, cluster: &str, service: &str, spec: &str) {
+        let mut words = spec.split_whitespace();
+        let item = |text: &str| match text.parse::<IpAddr>() {
+            Ok(_) => json!({"ip": text}),
+            Err(_) => json!({"hostname": text}),
+        };
+        let load_balancer: Vec<_> = words.next().expect("a load balancer").split(',').map(item).collect();
+        let host = format!("{service}.{APEX}");
+        let pairs = words.map(|pair| pair.split_once('=').expect("KEY=VALUE"));
+        let pairs = [("hostname", host.as_str())].into_iter().chain(pairs);
+        let annotations: BTreeMap<_, _> =
+            pairs.map(|(key, value)| (format!("external-dns.kubernetes.io/{key}"), value)).collect();
+        let annotated = json!({"annotations": annotations, "has_selector": true});
+        let fact = json!({"Service": {"kind": "LoadBalancer", "load_balancer": load_balancer, "annotated": annotated}});
+        self.set_ready(cluster, service, true);
+        self.observe(&[extension(ExtensionKind::Service, cluster, service, fact)]);
+    }
+
+    fn set_ready(&mut self, cluster: &str, service: &str, is_ready: bool) {
+        let fact = json!({"Slice": {"service": service, "ready": u8::from(is_ready), "total": 1}});
+        self.observe(&[extension(ExtensionKind::Slice, cluster, service, fact)]);
+    }
+
+    fn source(&self) -> EngineSource {
+        let engine = self.engine.clone();
+        EngineSource::new(Arc::new(move |query| query(&engine.lock().expect("an engine"))), EmptyLevels::Omit)
+    }
+
+    fn incomplete_source(&self) -> IncompleteSource {
+        let known = self.engine.lock().expect("an engine").default_view().known_targets(None);
+        IncompleteSource { source: self.source(), known }
+    }
+}
+
+/// The source of a server that has not read all members.
+struct IncompleteSource {
+    source: EngineSource,
+    known: BTreeMap<OwnerName, BTreeSet<Target>>,
+}
+
+impl WantedSource for IncompleteSource {
+    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+        self.source.wanted_names(apex)
+    }
+
+    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
+        self.source.wanted_name(apex, owner)
+    }
+
+    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
+        self.source.annotated_names(apex, owners)
+    }
+
+    fn incomplete(&self) -> Option<String> {
+        Some("a member is unread".to_owned())
+    }
+
+    fn known_targets(&self, _: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
+        self.known.clone()
+    }
+}
+
+/// A hosted zone, and a writer with the default deletion guard that takes over the owner `default`.
+struct Zone {
+    fixture: Fixture,
+    writer: Writer,
+    _leading: tokio::sync::watch::Sender<bool>,
+}
+
+impl Zone {
+    fn new() -> Self {
+        Self::with(json!({}))
+    }
+
+    fn with(mut settings: Value) -> Self {
+        let fixture = Fixture::new();
+        fixture.service.add_health_check("b6c1");
+        settings["ownership"] = json!({"formerOwners": ["default"]});
+        let mut writer = fixture.writer(&settings);
+        let (leading, leads) = tokio::sync::watch::channel(true);
+        let publisher = writer.publisher.clone();
+        let guard = GuardOptions::default();
+        writer.zone =
+            PublishedZone::new(publisher, manager(), name(APEX), PlanOptions::default(), guard, Arc::new(leads));
+        Self { fixture, writer, _leading: leading }
+    }
+
+    /// Publishes a scope, and returns the next plan, which must have no changes.
+    async fn publish_from(&mut self, source: &dyn WantedSource, scope: Scope) -> Plan {
+        let step = self.writer.step(source, scope).await;
+        assert!(step.error.is_none() && step.again.is_empty(), "{step:?}");
+        assert!(self.writer.zone.quarantine().is_empty(), "{:?}", self.writer.zone.quarantine());
+        let plan = self.writer.zone.preview(source, Timestamp(0)).await.expect("a plan");
+        assert_eq!(plan.changes, []);
+        plan
+    }
+
+    /// Publishes only the names that the engine has reported as changed, and returns the next plan.
+    async fn publish(&mut self, clusters: &mut Clusters) -> Plan {
+        let changed = std::mem::take(&mut clusters.changed);
+        self.publish_from(&clusters.source(), Scope::Names(changed)).await
+    }
+
+    /// Like [`Self::publish`], but nothing may be held or skipped. Returns the [sets](Self::sets).
+    async fn settle(&mut self, clusters: &mut Clusters) -> String {
+        let plan = self.publish(clusters).await;
+        assert!(plan.held.is_empty() && plan.skipped.is_empty(), "{}", to_text(&[plan]));
+        self.sets(HOST)
+    }
+
+    fn stored(&self, host: &str) -> Vec<RecordSet> {
+        let mut sets = self.fixture.service.records(&self.fixture.zone);
+        sets.retain(|set| set.name == format!("{host}.") && ["A", "AAAA", "CNAME"].contains(&&*set.kind));
+        sets
+    }
+
+    /// Lists the address sets as `TYPE[:IDENTIFIER][=WEIGHT] TARGETS`. An alias is `>` and the target's first label.
+    fn sets(&self, host: &str) -> String {
+        let describe = |set: &RecordSet| {
+            let identifier = set.set_identifier.as_ref().map(|identifier| format!(":{identifier}")).unwrap_or_default();
+            let weight =
+                if let Some(Routing::Weight(weight)) = &set.routing { format!("={weight}") } else { String::new() };
+            let alias = set.alias.as_ref().and_then(|alias| Some(format!(">{}", alias.name.split_once('.')?.0)));
+            format!("{}{identifier}{weight} {}", set.kind, alias.unwrap_or_else(|| set.values.join(" ")))
+        };
+        self.stored(host).iter().map(describe).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Stores a CNAME as external-dns does.
+    fn put_former_cname(&self, target: &str) {
+        for (owner, kind, value) in [(HOST, "CNAME", target), ("cname-web.example.com", "TXT", FORMER)] {
+            self.fixture.service.put_foreign(&self.fixture.zone, RecordSet::new(owner, kind, 300, &[value]));
+        }
+    }
+}
+
+fn weighted(load_balancer: &str, identifier: &str, weight: u8) -> String {
+    format!("{load_balancer} set-identifier={identifier} aws-weight={weight}")
+}
+
+#[rstest]
+#[case::addresses("52.0.0.1", "52.0.0.2", "A:blue=100 52.0.0.1, A:green=0 52.0.0.2")]
+#[case::aliases(OHIO_LB, TOKYO_LB, "A:blue=100 >a, A:green=0 >b, AAAA:blue=100 >a, AAAA:green=0 >b")]
+#[case::cnames(CDN, OTHER_LB, "CNAME:blue=100 shop.cdn.test., CNAME:green=0 lb.cloud.test.")]
+#[case::beside_addresses(CDN, "52.0.0.2", "A:blue=100 52.9.0.3, A:green=0 52.0.0.2")]
+#[case::beside_an_alias(CDN, TOKYO_LB, "A:blue=100 52.9.0.3, A:green=0 >b, AAAA:green=0 >b")]
+#[case::several_hosts("shop.cdn.test,lb.cloud.test", CDN, "A:blue=100 52.9.0.3 52.9.0.4, A:green=0 52.9.0.3")]
+#[tokio::test]
+async fn sets_have_the_shape_of_external_dns(#[case] blue: &str, #[case] green: &str, #[case] expected: &str) {
+    let mut clusters = Clusters::of(&[&weighted(blue, "blue", 100), &weighted(green, "green", 0)]);
+    assert_eq!(Zone::new().settle(&mut clusters).await, expected);
+}
+
+#[tokio::test]
+async fn sets_get_addresses_where_a_cname_or_an_alias_is_impossible() {
+    let mut clusters = Clusters::of(&[&weighted(CDN, "blue", 1)]);
+    clusters.put("a", "apex", &format!("{} hostname={APEX}", weighted(CDN, "blue", 1)));
+    clusters.put("a", "many", &format!("{OHIO_LB} set-identifier=blue aws-multi-value-answer="));
+    let mut zone = Zone::new();
+    zone.fixture.service.put_foreign(&zone.fixture.zone, RecordSet::new(HOST, "MX", 60, &["1 mx.test."]));
+    assert_eq!(zone.settle(&mut clusters).await, "A:blue=1 52.9.0.3");
+    assert_eq!(zone.sets(APEX), "A:blue=1 52.9.0.3");
+    assert_eq!(zone.sets("many.example.com"), "A:blue 52.9.0.1");
+}
+
+#[tokio::test]
+async fn prefer_cname_applies_to_sets_without_the_annotation_alias() {
+    let mut zone = Zone::with(json!({"preferCname": true}));
+    let mut clusters = Clusters::of(&[&weighted(OHIO_LB, "blue", 1)]);
+    assert_eq!(zone.settle(&mut clusters).await, format!("CNAME:blue=1 {OHIO_LB}."));
+    clusters.put("a", "web", &format!("{} alias=true", weighted(OHIO_LB, "blue", 1)));
+    assert_eq!(zone.settle(&mut clusters).await, "A:blue=1 >a, AAAA:blue=1 >a");
+}
+
+#[rstest]
+#[case::weight("aws-weight=1", "aws-weight=256", "the annotation aws-weight is `256`; write 0 to 255")]
+#[case::two_kinds("aws-weight=1", "aws-weight=1 aws-region=us-east-2", "both weighted and latency routing")]
+#[case::two_primaries(
+    "aws-failover=PRIMARY aws-health-check-id=b6c1",
+    "aws-failover=primary",
+    "aws-failover is `PRIMARY` in both the sets"
+)]
+#[case::one_region("aws-region=us-east-2", "aws-region=us-east-2", "aws-region is `us-east-2` in both the sets")]
+#[case::one_country("aws-geolocation-country-code=DE", "aws-geolocation-country-code=DE", "is `DE` in both")]
+#[tokio::test]
+async fn a_mistake_leaves_the_records_as_they_are(#[case] blue: &str, #[case] green: &str, #[case] expected: &str) {
+    let mut zone = Zone::new();
+    let mut clusters = Clusters::of(&[&format!("52.0.0.1 set-identifier=blue {blue}")]);
+    let before = zone.settle(&mut clusters).await;
+    clusters.put("b", "web", &format!("52.0.0.2 set-identifier=green {green}"));
+    let text = to_text(&[zone.publish(&mut clusters).await]);
+    assert!(text.contains(expected) && !text.contains("entries") && !text.contains("setIdentifier"), "{text}");
+    assert_eq!(zone.sets(HOST), before);
+}
+
+#[tokio::test]
+async fn one_identifier_with_different_annotations_is_a_mistake() {
+    let mut zone = Zone::new();
+    let mut clusters = Clusters::of(&[&weighted("52.0.0.1", "blue", 1)]);
+    zone.settle(&mut clusters).await;
+    clusters.put("a", "canary", &format!("{} hostname={HOST}", weighted("52.0.0.2", "blue", 2)));
+    let text = to_text(&[zone.publish(&mut clusters).await]);
+    assert!(text.contains("set-identifier `blue` have different annotations"), "{text}");
+    assert_eq!(zone.sets(HOST), "A:blue=1 52.0.0.1");
+}
+
+#[tokio::test]
+async fn a_takeover_of_sets_needs_no_hold_and_edited_weights_follow() {
+    let mut zone = Zone::new();
+    for (identifier, address, weight) in [("blue", "52.0.0.1", 100), ("green", "52.0.0.2", 0)] {
+        for (owner, kind, value) in [(HOST, "A", address), ("a-web.example.com", "TXT", FORMER)] {
+            let set = RecordSet::new(owner, kind, 300, &[value]).routed(identifier, Routing::Weight(weight));
+            zone.fixture.service.put_foreign(&zone.fixture.zone, set);
+        }
+    }
+    let mut clusters = Clusters::of(&[&weighted("52.0.0.1", "blue", 100), &weighted("52.0.0.2", "green", 0)]);
+    assert_eq!(zone.settle(&mut clusters).await, "A:blue=100 52.0.0.1, A:green=0 52.0.0.2");
+    assert!(zone.fixture.marks().iter().all(|mark| mark.contains("owner=prod")), "{:?}", zone.fixture.marks());
+    // The first and the last edit change no address.
+    for (cluster, spec, expected) in [
+        ("a", weighted("52.0.0.1", "blue", 90), "A:blue=90 52.0.0.1, A:green=0 52.0.0.2"),
+        ("b", weighted("52.0.0.2", "green", 5), "A:blue=90 52.0.0.1, A:green=5 52.0.0.2"),
+        ("b", weighted("52.0.0.2", "green", 10), "A:blue=90 52.0.0.1, A:green=10 52.0.0.2"),
+    ] {
+        clusters.put(cluster, "web", &spec);
+        assert_eq!(zone.settle(&mut clusters).await, expected);
+    }
+}
+
+#[rstest]
+#[tokio::test]
+async fn the_sets_of_a_cordoned_cluster_leave_urgently_and_without_a_hold(#[values(100, 0)] weight: u8) {
+    let mut clusters = Clusters::new();
+    let services: Vec<_> = (0..40).map(|index| format!("web{index}")).collect();
+    for service in &services {
+        clusters.put("a", service, &weighted(OHIO_LB, "blue", weight));
+        clusters.put("b", service, &weighted(TOKYO_LB, "green", 0));
+    }
+    let mut zone = Zone::new();
+    zone.settle(&mut clusters).await;
+    clusters.set_cordoned("a", true);
+    let plan = zone.writer.zone.preview(&clusters.source(), Timestamp(0)).await.expect("a plan");
+    assert_eq!(urgencies(&plan.zone, &plan.changes), [Urgency::Global; 40]);
+    // A drain waits until the provider holds the names.
+    let names = [name("web0.example.com")].into();
+    assert!(!zone.writer.zone.holds(&clusters.source(), &names).await);
+    zone.settle(&mut clusters).await;
+    assert!(zone.writer.zone.holds(&clusters.source(), &names).await);
+    assert_eq!(zone.sets("web39.example.com"), "A:green=0 >b, AAAA:green=0 >b");
+}
+
+#[rstest]
+#[case::own_targets("52.0.0.3", "A:green=0 52.0.0.2, A:red=1 52.0.0.3")]
+#[case::shared_target("52.0.0.1", "A:blue=1 52.0.0.1, A:green=0 52.0.0.2, A:red=1 52.0.0.1")]
+#[tokio::test]
+async fn the_set_of_an_unread_cluster_stays(#[case] unread: &str, #[case] expected: &str) {
+    let services = [weighted("52.0.0.1", "blue", 1), weighted("52.0.0.2", "green", 0), weighted(unread, "red", 1)];
+    let mut zone = Zone::new();
+    let before = zone.settle(&mut Clusters::of(&[&services[0], &services[1], &services[2]])).await;
+    let mut restarted = Clusters::with_unread("c");
+    restarted.put("a", "web", &services[0]);
+    restarted.put("b", "web", &services[1]);
+    zone.publish_from(&restarted.incomplete_source(), Scope::Zone).await;
+    assert_eq!(zone.sets(HOST), before);
+    restarted.set_cordoned("a", true);
+    zone.publish_from(&restarted.incomplete_source(), Scope::Zone).await;
+    assert_eq!(zone.sets(HOST), expected);
+}
+
+#[tokio::test]
+async fn a_site_with_an_older_report_keeps_the_newer_weight_and_still_withdraws_the_set() {
+    let zone = Zone::new();
+    let site = |site| TestSite::new(zone.fixture.publisher(&json!({})), manager(), name(APEX), site, &["a", "b"]);
+    let [mut a, mut b] = ["a", "b"].map(site);
+    a.view.sites.get_mut("a").expect("a site").sequence = 2;
+    a.run(1).await;
+    let newer = Clusters::of(&[&weighted("52.0.0.1", "blue", 5), &weighted("52.0.0.2", "green", 0)]);
+    assert_eq!(a.publish(&newer.source()).await.error, None);
+    b.run(35).await;
+    let mut older = Clusters::of(&[&weighted("52.0.0.1", "blue", 100), &weighted("52.0.0.2", "green", 1)]);
+    older.put("a", "canary", &format!("{} hostname={HOST}", weighted("52.0.0.3", "deleted", 1)));
+    assert_eq!(b.publish(&older.source()).await.error, None);
+    assert_eq!(zone.sets(HOST), "A:blue=5 52.0.0.1, A:green=1 52.0.0.2");
+    older.set_cordoned("a", true);
+    assert_eq!(b.publish(&older.source()).await.error, None);
+    assert_eq!(zone.sets(HOST), "A:green=1 52.0.0.2");
+}
+
+#[tokio::test]
+async fn annotations_without_an_identifier_adjust_the_merged_records() {
+    let mut zone = Zone::new();
+    let mut clusters = Clusters::of(&[&format!("{OHIO_LB} aws-health-check-id=b6c1 aws-evaluate-target-health=false")]);
+    let adjusted = |zone: &Zone| -> Vec<_> {
+        let sets = zone.stored(HOST).into_iter().filter(|set| set.kind == "A");
+        sets.map(|set| (set.health_check.is_some(), set.alias.expect("an alias").evaluate_target_health)).collect()
+    };
+    assert_eq!(zone.settle(&mut clusters).await, "A >a, AAAA >a");
+    assert_eq!(adjusted(&zone), [(true, false)]);
+    clusters.put("b", "web", TOKYO_LB);
+    zone.settle(&mut clusters).await;
+    assert_eq!(adjusted(&zone), [(true, false), (false, true)]);
+}
+
+#[tokio::test]
+async fn the_annotation_alias_needs_a_hosted_zone() {
+    let mut zone = Zone::with(json!({"preferCname": true}));
+    let mut clusters = Clusters::of(&[&format!("{OHIO_LB} alias=true")]);
+    assert_eq!(zone.settle(&mut clusters).await, "A >a, AAAA >a");
+    clusters.put("a", "web", &format!("{OTHER_LB} alias=true"));
+    let text = to_text(&[zone.publish(&mut clusters).await]);
+    assert!(text.contains("annotate aws-target-hosted-zone"), "{text}");
+    assert_eq!(zone.sets(HOST), "CNAME lb.cloud.test.");
+}
+
+#[tokio::test]
+async fn a_named_target_changes_between_a_cname_an_alias_and_addresses() {
+    let mut zone = Zone::new();
+    let mut clusters = Clusters::new();
+    let no_addresses = Fact::HostAddresses(HostAddressesFact { addresses: [].into(), ttl: None });
+    clusters.observe(&[present(ObjectKey::host_addresses("unresolved.tunnel.test"), no_addresses)]);
+    for (annotations, expected) in [
+        ("target=unresolved.tunnel.test".to_owned(), "CNAME unresolved.tunnel.test."),
+        (String::new(), "A 52.0.0.1"),
+        (format!("target={CDN}"), "CNAME shop.cdn.test."),
+        (format!("target={OHIO_LB}"), "A >a, AAAA >a"),
+        (String::new(), "A 52.0.0.1"),
+    ] {
+        clusters.put("a", "web", &format!("52.0.0.1 {annotations}"));
+        assert_eq!(zone.settle(&mut clusters).await, expected);
+    }
+    zone.fixture.service.put_foreign(&zone.fixture.zone, RecordSet::new("mail.example.com", "MX", 60, &["1 mx.test."]));
+    clusters.put("a", "mail", &format!("52.0.0.1 target={CDN}"));
+    zone.publish_from(&clusters.source(), Scope::Zone).await;
+    assert_eq!(zone.sets("mail.example.com"), "A 52.9.0.3");
+}
+
+#[tokio::test]
+async fn a_cname_stays_while_a_cluster_is_unread() {
+    let mut zone = Zone::new();
+    zone.settle(&mut Clusters::of(&[&format!("52.0.0.1 target={CDN}")])).await;
+    let mut restarted = Clusters::with_unread("a");
+    restarted.put("b", "web", "52.0.0.2");
+    restarted.put("c", "web", "52.0.0.3");
+    restarted.set_cordoned("c", true);
+    zone.publish_from(&restarted.incomplete_source(), Scope::Zone).await;
+    assert_eq!(zone.sets(HOST), "CNAME shop.cdn.test.");
+}
+
+#[rstest]
+#[case::named_target(CDN, "52.0.0.1 target=shop.cdn.test", "CNAME shop.cdn.test.")]
+#[case::host_in_the_status(OTHER_LB, OTHER_LB, "A 52.9.0.4")]
+#[case::alias_to_the_target(OHIO_LB, "52.0.0.1 target=a.us-east-2.elb.amazonaws.com", "A >a, AAAA >a")]
+#[case::own_name("origin.example.com", "52.0.0.1", "A 52.0.0.1")]
+#[tokio::test]
+async fn a_cname_whose_target_is_followed_is_taken_over(#[case] to: &str, #[case] spec: &str, #[case] expected: &str) {
+    let mut zone = Zone::new();
+    zone.put_former_cname(&format!("{to}."));
+    let mut clusters = Clusters::of(&[spec]);
+    clusters.put("a", "origin", "52.0.0.1");
+    assert_eq!(zone.settle(&mut clusters).await, expected);
+}
+
+#[rstest]
+#[case::other_target(&["52.0.0.1"])]
+#[case::alias_to_another_target(&[OHIO_LB])]
+#[case::targets_differ(&["52.0.0.1 target=shop.cdn.test", "52.0.0.2"])]
+#[tokio::test]
+async fn a_takeover_that_turns_a_cname_into_addresses_is_held(#[case] services: &[&str]) {
+    let mut zone = Zone::new();
+    zone.put_former_cname("shop.cdn.test.");
+    let mut clusters = Clusters::of(services);
+    let plan = zone.publish(&mut clusters).await;
+    let [held] = &plan.held[..] else { panic!("one hold is expected: {plan:?}") };
+    assert!(held.summary().ends_with("addresses would replace the CNAME from web.example.com to shop.cdn.test"));
+    assert_eq!(zone.sets(HOST), "CNAME shop.cdn.test.");
+    zone.writer.zone.release(&held.checksum);
+    zone.publish_from(&clusters.source(), Scope::Zone).await;
+    assert!(zone.sets(HOST).starts_with("A "), "{}", zone.sets(HOST));
+}

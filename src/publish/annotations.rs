@@ -1,0 +1,61 @@
+//! The interface of a provider that can publish the provider annotations of external-dns, such as `set-identifier` and
+//! `aws-weight`. It is internal to mcdns.
+//!
+//! Other providers never see the annotations, and publish the plain records.
+
+use std::collections::BTreeSet;
+
+use mcdns_dns::OwnerName;
+use mcdns_engine::NameAnnotations;
+use mcdns_model::collections::SortedMap;
+
+use crate::{Publisher, RoutedName, Translation, Unpublishable, WantedSource};
+
+/// The annotations of each name that has any.
+pub(crate) type AnnotationsByName = SortedMap<OwnerName, NameAnnotations>;
+
+/// Desired names and their annotations, read at the same moment.
+#[derive(Debug, Clone, Default)]
+pub struct AnnotatedNames {
+    /// The names.
+    pub names: Vec<RoutedName>,
+    /// The annotations of each name that has any.
+    pub annotations: SortedMap<OwnerName, NameAnnotations>,
+}
+
+/// The annotations at one name.
+#[derive(Debug, Clone, Copy)]
+pub struct AnnotationsAtName<'a> {
+    /// The record sets, or the adjustments of the merged records.
+    pub annotations: &'a NameAnnotations,
+    /// Whether another writer has records at the name that rule out a CNAME.
+    pub has_foreign_records: bool,
+}
+
+/// Publishes the provider annotations of external-dns.
+pub trait AnnotationRouter {
+    /// Like [`Publisher::translate_routed`].
+    fn translate_annotated(&self, name: &RoutedName, at: AnnotationsAtName<'_>) -> Result<Translation, Unpublishable>;
+}
+
+impl From<Vec<RoutedName>> for AnnotatedNames {
+    fn from(names: Vec<RoutedName>) -> Self {
+        Self { names, annotations: SortedMap::new() }
+    }
+}
+
+impl AnnotatedNames {
+    /// Reads the given names, or all; `None` if there is no such zone. Only an [`AnnotationRouter`] gets annotations.
+    pub(crate) fn fetch(
+        publisher: &dyn Publisher,
+        source: &dyn WantedSource,
+        apex: &OwnerName,
+        owners: Option<&BTreeSet<OwnerName>>,
+    ) -> Option<Self> {
+        if publisher.annotation_router().is_some() {
+            source.annotated_names(apex, owners)
+        } else {
+            source.routed_names(apex, owners).map(Self::from)
+        }
+    }
+}
