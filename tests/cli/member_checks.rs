@@ -118,7 +118,7 @@ fn the_check_decides_only_during_an_outage() {
     fixture.write(Tokyo::InGrace, url);
     until_tokyo_is(&program, "Down", "failing", WITHOUT_TOKYO);
     until_prints(&program, "status", "tokyo-1 is down since");
-    until_page_has(&program, PAGE, "out of the answers because its check fails");
+    until_page_has(&program, PAGE, "withdrawn because its check fails");
 
     fixture.write(Tokyo::ReadyAgain, url);
     let status = until_prints(&program, "status", "tokyo-1 is Ready again, but its check still fails");

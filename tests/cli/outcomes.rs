@@ -98,6 +98,16 @@ fn only_a_service_of_the_type_load_balancer_waits_for_an_address() {
 }
 
 #[test]
+fn a_record_object_names_the_type_that_its_service_needs() {
+    let selected = service("labels: {kubefed.io/managed: 'true'}", "type: ClusterIP");
+    let checked = Federation::new("", RECORD, &selected).output_of(&["check"]);
+    assert!(
+        checked.contains("or the object has no load balancer") && checked.contains("the type LoadBalancer"),
+        "{checked}"
+    );
+}
+
+#[test]
 fn a_record_object_without_a_selected_service_names_the_label_and_its_command() {
     for (settings, label) in
         [("", "kubefed.io/managed=true"), ("memberSelector: {matchLabels: {dns: global}}", "dns=global")]

@@ -110,9 +110,9 @@ fn check_details(check: &MemberCheck) -> Markup {
 fn note_on_targets(cluster: &ClusterSummary) -> Option<&'static str> {
     match (cluster.status, &cluster.check) {
         (_, Some(check)) if check.keeps_targets => Some("It keeps its targets because its check passes."),
-        (ClusterStatus::Down, Some(check)) if check.parsed_state() == CheckState::Failing => {
-            Some("It is out of the answers because its check fails.")
-        }
+        (ClusterStatus::Down, Some(check)) if check.parsed_state() == CheckState::Failing => Some(
+            "Its targets are withdrawn because its check fails, except those that pass a health check of their own.",
+        ),
         (ClusterStatus::InGrace, _) => Some("It keeps its targets until its grace period ends."),
         _ => None,
     }

@@ -43,7 +43,7 @@ impl View<'_> {
             self.report_ignored(&route.annotations, &["hostname", "target", "ttl", "controller"]);
             self.report_mislabelled(&route.mislabelled);
             if !self.options.has(SourceKind::Annotations) {
-                self.report_unread(&route.annotations, &Vec::from_iter(provider::keys()));
+                self.report_unread(&route.annotations, &provider::keys().collect::<Vec<_>>());
             }
         }
         is_read

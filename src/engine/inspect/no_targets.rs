@@ -1,9 +1,10 @@
 //! Reports a record that has no usable target, with the advice that fits its reason.
 
 use mcdns_model::{
-    ClusterName, RecordId,
+    ClusterName, RecordId, WorkloadKind,
     check::{Diagnostic, Reason},
     discovery::UNREADY_ANNOTATION,
+    steering::Terms,
     traffic::{PoolState, WhenNone},
 };
 
@@ -23,7 +24,7 @@ impl Inspector<'_> {
             return None;
         }
         let mut finding = if let Some(cluster) = only_state(state, PoolState::AddressPending) {
-            pending_finding(&key, cluster)
+            pending_finding(&key, cluster, state.rules.terms)
         } else if let Some(cluster) = self.first_cluster_if_unmatched(&key) {
             self.unmatched_finding(&key, &cluster)
         } else {
@@ -96,11 +97,14 @@ fn only_state(record: &RecordState, state: PoolState) -> Option<&ClusterName> {
     present.all(|pool| pool.fault == Some(state)).then_some(first)
 }
 
-fn pending_finding(key: &RecordId, cluster: &ClusterName) -> Diagnostic {
-    let message = format!("no cluster has a usable target: {}", PoolState::AddressPending.brief().alone());
+fn pending_finding(key: &RecordId, cluster: &ClusterName, terms: Terms) -> Diagnostic {
+    let message = format!("no cluster has a usable target: {}", PoolState::AddressPending.wording(terms).alone());
+    let kind = key.workload_kind();
+    let may_have_other_type = terms == Terms::RecordObject && kind == WorkloadKind::Service;
+    let advice = if may_have_other_type { "the Service needs the type LoadBalancer; " } else { "" };
     Diagnostic::new(Reason::NoUsableTarget, message).help(format!(
-        "if this lasts, `kubectl describe {} {} -n {}` in {cluster} shows why it gets no address",
-        key.workload_kind().as_str().to_lowercase(),
+        "{advice}if this lasts, `kubectl describe {} {} -n {}` in {cluster} shows why it gets no address",
+        kind.as_str().to_lowercase(),
         key.name.name,
         key.name.namespace
     ))

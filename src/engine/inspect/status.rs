@@ -258,7 +258,7 @@ fn subject(cluster: &ClusterResult) -> String {
 /// object. If all of them lack it, all count, because an outage may be the reason.
 fn relevant_clusters(computed: &ComputedRecord) -> impl Iterator<Item = &ClusterResult> {
     let placed = computed.traffic.clusters.iter().filter(|one| one.is_placed());
-    let is_nowhere = placed.clone().all(|one| one.is_absent());
+    let is_nowhere = placed.clone().all(ClusterResult::is_absent);
     placed.filter(move |one| is_nowhere || !one.is_absent())
 }
 

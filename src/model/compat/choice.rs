@@ -96,17 +96,26 @@ impl Choice {
     /// Converts the state of a pool. This type prefers an exclusion to the outage of a cluster.
     fn of(state: PoolState, pool: &Pool) -> Self {
         match (pool.exclusion, state) {
-            (Some(Exclusion::NotPlaced), _) => Self::NotPlaced,
-            (Some(Exclusion::Unobserved), _) => Self::Unobserved,
-            (Some(Exclusion::Absent), _) => Self::Absent,
-            (Some(Exclusion::NoReadyEndpoint { endpoints }), _) => Self::NoReadyEndpoint { endpoints },
-            (Some(Exclusion::NoLoadBalancer), _) => Self::NoLoadBalancer,
-            (Some(Exclusion::NoAddress), _) => Self::NoAddress,
-            (_, PoolState::Cordoned) => Self::Cordoned,
+            (Some(exclusion), _) => exclusion.into(),
             (_, PoolState::InGrace | PoolState::KeptByCheck) => Self::KeptInGrace,
             (_, PoolState::AllClustersUnready) => Self::KeptAllDown,
             (_, state) if state.is_working() => Self::Ready,
             _ => Self::Withdrawn,
+        }
+    }
+}
+
+impl From<Exclusion> for Choice {
+    fn from(exclusion: Exclusion) -> Self {
+        match exclusion {
+            Exclusion::NotPlaced => Self::NotPlaced,
+            Exclusion::Unobserved => Self::Unobserved,
+            Exclusion::Absent => Self::Absent,
+            Exclusion::NoReadyEndpoint { endpoints } => Self::NoReadyEndpoint { endpoints },
+            Exclusion::NoLoadBalancer => Self::NoLoadBalancer,
+            Exclusion::NoAddress => Self::NoAddress,
+            Exclusion::Withdrawn => Self::Withdrawn,
+            Exclusion::Cordoned => Self::Cordoned,
         }
     }
 }

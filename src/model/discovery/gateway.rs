@@ -27,6 +27,7 @@ pub struct GatewayObject {
 /// The fields that [`GatewayFact`] lacks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct GatewayDetails {
     /// The annotations of a ListenerSet.
     #[serde(skip_serializing_if = "is_default")]

@@ -34,7 +34,7 @@ pub struct ProviderAnnotations {
     /// The set identifier and the properties. The identifier is empty unless there is a routing property, and the
     /// reverse.
     pub routing: Routing,
-    /// Whether the object's only target is a host name that a person wrote, in `target` or as an ExternalName.
+    /// Whether the object's only target is a host name that a person wrote, in `target` or as an `ExternalName`.
     pub has_named_target: bool,
 }
 

@@ -198,6 +198,7 @@ impl PoolState {
         use Statement::{Clause, ClusterIs, PoolIs};
         const NOT_READY: Statement = ClusterIs("not ready");
         const NO_ENDPOINT: Statement = Clause("no endpoint is ready");
+        const PENDING: Statement = Clause("the load balancer has no address yet");
         const MISSING: Statement = Clause("the object is missing");
         let (statement, detail) = match (self, terms) {
             (Self::ClusterUnready, _) => (NOT_READY, ""),
@@ -221,7 +222,9 @@ impl PoolState {
             (Self::AwaitsFailback, _) => (PoolIs("waiting for a manual failback"), ""),
             (Self::NoUsableAddress, _) => (Clause("the object has no usable address"), ""),
             (Self::NoExternalAddress, _) => (Clause("the Service has no external address"), ""),
-            (Self::AddressPending, _) => (Clause("the load balancer has no address yet"), ""),
+            // The type of a record object's Service is not read.
+            (Self::AddressPending, Terms::RecordObject) => (PENDING, ", or the object has no load balancer"),
+            (Self::AddressPending, Terms::Workload) => (PENDING, ""),
             (Self::PrivateAddresses, _) => (Clause("the public host name leaves out the private addresses"), ""),
             (Self::Absent, Terms::RecordObject) => (MISSING, ", or its labels do not match memberSelector"),
             (Self::Absent, Terms::Workload) => (MISSING, ", or no enabled source selects it"),

@@ -1,6 +1,6 @@
 //! Tests the provider annotations of external-dns: record sets, and targets that stay names.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use mcdns_core::{
     discovery::SourceKind,
@@ -46,7 +46,7 @@ impl Service<'_> {
         let pairs = annotations.split_whitespace().map(|pair| pair.split_once('=').expect("KEY=VALUE"));
         let annotations: Vec<_> =
             pairs.map(|(key, value)| format!("external-dns.kubernetes.io/{key}: '{value}'")).collect();
-        let field = if load_balancer.ends_with(".test") { "hostname" } else { "ip" };
+        let field = if load_balancer.parse::<IpAddr>().is_ok() { "ip" } else { "hostname" };
         let service = format!(
             "{{apiVersion: v1, kind: Service, spec: {{type: LoadBalancer, selector: {{app: web}}}},
               metadata: {{name: {name}, namespace: shop, creationTimestamp: '2026-01-0{day}T00:00:00Z',
