@@ -184,7 +184,7 @@ pub fn command() -> Command {
 }
 
 /// Like `command`, with another `--policy`.
-fn command_with_policy(policy: &str) -> Command {
+pub fn command_with_policy(policy: &str) -> Command {
     let mut command = Command::new(program());
     command.env_clear().stdin(Stdio::null());
     command.args(["--once", "--log-level=debug", "--metrics-address=127.0.0.1:0"]);

@@ -48,6 +48,7 @@ mod site_proofs;
 mod site_repairs;
 mod site_transport;
 mod sources;
+mod takeover;
 mod teams;
 mod token_files;
 mod tokens;

@@ -9,6 +9,8 @@ use super::name::Name;
 pub(super) const CLOUDFRONT: &str = "Z2FDTNDATAQYW2";
 /// AWS Global Accelerator.
 const ACCELERATOR: &str = "Z2BJ6XQ5FK7U4H";
+/// Elastic Beanstalk in us-east-2, which neither mcdns nor external-dns knows.
+const BEANSTALK: &str = "Z14LCN19Q5QHIC";
 
 /// For each region, the hosted zone IDs of: Application and Classic Load Balancers, Network Load Balancers, VPC
 /// interface endpoints, and regional API Gateways. An ID is empty if there is none.
@@ -60,6 +62,7 @@ pub(super) fn zone_contains(zone_id: &str, name: &Name) -> Option<bool> {
     match zone_id {
         CLOUDFRONT => Some(below("cloudfront.net")),
         ACCELERATOR => Some(below("awsglobalaccelerator.com")),
+        BEANSTALK => Some(below("us-east-2.elasticbeanstalk.com")),
         _ => {
             let (region, zones) = ZONES.iter().find(|(_, zones)| !zone_id.is_empty() && zones.contains(&zone_id))?;
             let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
