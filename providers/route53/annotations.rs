@@ -8,8 +8,8 @@
 //! | one other host name, or one host name with `preferCname` | CNAME |
 //! | addresses, or several host names | A and AAAA as resolved |
 //!
-//! A CNAME cannot coexist with other records, so either all sets of a name are CNAMEs or none is. Route 53 allows
-//! neither a CNAME nor an alias with multivalue routing.
+//! A CNAME cannot coexist with other records, so either all sets of a name are CNAMEs or none is. Beside a CDN, an AWS
+//! host name therefore becomes a CNAME too. Route 53 allows neither a CNAME nor an alias with multivalue routing.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_engine::{AnnotatedSet, NameAnnotations};
@@ -53,7 +53,8 @@ impl Translator<'_> {
             && !name.wanted.is_apex()
             && name.routed.is_empty()
             && name.wanted.rrsets.iter().all(|rrset| type_family(rrset.record_type) == RecordType::A);
-        let uses_cnames = is_alone && sets.iter().all(|set| self.prefers_cname(set));
+        let can_be_cname = |set: &AnnotatedSet| !set.routing.is_alias() && only_host(set).is_some();
+        let uses_cnames = is_alone && sets.iter().all(can_be_cname) && sets.iter().any(|set| self.prefers_cname(set));
         let routed = sets.iter().flat_map(|set| self.entries(set, uses_cnames, name.wanted.ttl)).collect();
         let entries = RoutedName { wanted: name.wanted.clone(), routed, policy: None };
         // Like external-dns, drop the properties that do not apply, such as `aws-evaluate-target-health` on a CNAME.
@@ -61,10 +62,10 @@ impl Translator<'_> {
         self.translate_with(name, Some(translated))
     }
 
-    /// Whether external-dns would publish a set as a CNAME.
+    /// Whether external-dns would publish a set without `alias` as a CNAME.
     fn prefers_cname(&self, set: &AnnotatedSet) -> bool {
         let is_cname = |host: OwnerName| self.settings.prefer_cname || self.alias_zone(&host).is_none();
-        !set.routing.is_alias() && only_host(set).is_some_and(is_cname)
+        only_host(set).is_some_and(is_cname)
     }
 
     /// Converts a set to the entries that a DNSEndpoint would have for it.

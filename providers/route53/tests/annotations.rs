@@ -254,7 +254,7 @@ fn weighted(load_balancer: &str, identifier: &str, weight: u8) -> String {
 #[case::aliases(OHIO_LB, TOKYO_LB, "A:blue=100 >a, A:green=0 >b, AAAA:blue=100 >a, AAAA:green=0 >b")]
 #[case::cnames(CDN, OTHER_LB, "CNAME:blue=100 shop.cdn.test., CNAME:green=0 lb.cloud.test.")]
 #[case::beside_addresses(CDN, "52.0.0.2", "A:blue=100 52.9.0.3, A:green=0 52.0.0.2")]
-#[case::beside_an_alias(CDN, TOKYO_LB, "A:blue=100 52.9.0.3, A:green=0 >b, AAAA:green=0 >b")]
+#[case::beside_an_aws_name(CDN, TOKYO_LB, &format!("CNAME:blue=100 shop.cdn.test., CNAME:green=0 {TOKYO_LB}."))]
 #[case::several_hosts("shop.cdn.test,lb.cloud.test", CDN, "A:blue=100 52.9.0.3 52.9.0.4, A:green=0 52.9.0.3")]
 #[tokio::test]
 async fn sets_have_the_shape_of_external_dns(#[case] blue: &str, #[case] green: &str, #[case] expected: &str) {

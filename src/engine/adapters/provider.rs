@@ -9,7 +9,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_model::{
     Resource, Routing,
     check::{Diagnostic, Reason, Severity, shorten},
-    discovery::{Annotated, Annotations, ProviderAnnotations, RoutingKind, ServiceType, SourceKind, weight_of_set},
+    discovery::{
+        Annotated, Annotations, ProviderAnnotations, RoutingKind, ServiceType, SourceKind, weight_of_invalid_set,
+        weight_of_set,
+    },
     export::Export,
     steering::Target,
 };
@@ -90,9 +93,14 @@ impl View<'_> {
     fn report_invalid_weight(&mut self, annotations: &Annotations, routing: &Routing) {
         let Err(valid) = weight_of_set(routing) else { return };
         let Some((key, value)) = annotations.entry("aws-weight").or(annotations.entry("aws-failover")) else { return };
-        let message =
-            format!("`{}` is invalid, so Route 53 keeps its records, and mcdns uses the weight 1", shorten(value));
-        self.report(warning(Reason::InvalidAnnotation, key, message).help(format!("write {valid}")));
+        let message = format!(
+            "`{}` is invalid, so the name's records at Route 53 neither change nor fail over; mcdns's own answers use \
+             the weight {}",
+            shorten(value),
+            weight_of_invalid_set(routing)
+        );
+        let finding = warning(Reason::InvalidAnnotation, key, message).with_severity(Severity::Error);
+        self.report(finding.help(format!("write {valid}")));
     }
 
     /// Charts often set an identifier unconditionally, and external-dns needs one to share a name between clusters.

@@ -178,7 +178,8 @@ impl<'a> Workload<'a> {
         found
     }
 
-    fn written_export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
+    /// Like [`Workload::export_in`], but always with the load balancer that the object has now.
+    pub(crate) fn written_export_in(self, cluster: &ClusterName) -> Lookup<Export<&'a [LoadBalancerItem]>> {
         match self.adapter {
             Adapter::KubeFed(objects) => {
                 self.model.look_up(cluster, objects.member_kinds()[0], || objects.export(*self.model, cluster))

@@ -102,8 +102,8 @@ impl Inspector<'_> {
             if matches!(state.phase(), Some(DrainPhase::Paused | DrainPhase::Blocked)) {
                 let finding = Diagnostic::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
                 own.push(finding.help(
-                    "give these names a healthy pool elsewhere, for each address family and each client rule with \
-                     `whenDown: Stay`; a cordon would leave those clients without an address",
+                    "give these names a healthy pool elsewhere, for each address family, each client rule with \
+                     `whenDown: Stay` and each annotated location; a cordon would leave those clients without an address",
                 ));
             }
             let origin = state.object.as_ref().and_then(|object| object.origin.as_ref());

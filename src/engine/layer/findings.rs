@@ -18,6 +18,7 @@ use super::{
 use crate::{
     adapters::{NameClaim, Names, Workload},
     store::Lookup,
+    traffic::StrandedSet,
 };
 
 impl Context<'_> {
@@ -38,17 +39,19 @@ impl Context<'_> {
             .too_large
             .iter()
             .map(|(name, one)| one.clone().diagnostic(Reason::RrsetTooLarge, Severity::Error).with_dns_name(name));
+        // Of the objects that share a host, only the one that has the name is told.
+        let stranded_sets = if claim.follows { &[] } else { &computed.traffic.stranded_sets[..] };
         let probes = self.evaluator().probe_findings(&computed.traffic).into_iter();
         let probes = probes
             .chain(self.evaluator().redirect_finding(&computed.traffic))
             .chain(computed.traffic.family_finding())
             .chain(computed.traffic.passive_findings())
+            .chain(stranded_sets.iter().map(StrandedSet::finding))
             .chain(self.evaluator().unusable_outside_pools(workload))
             .chain(self.replacement_findings(workload.record_id().as_ref()))
             .chain(self.hop_findings(workload, computed));
         let mut findings: Vec<Diagnostic> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
-        // Of the objects that share a host, only the one that has the name is told.
         if !claim.follows {
             findings.extend(self.mixed_address_finding(computed).map(locate));
         }

@@ -31,7 +31,7 @@ impl Context<'_> {
     ) -> Option<NamedTarget> {
         let traffic = &computed.traffic;
         let target_in = |cluster: &ClusterResult| {
-            let Lookup::Found(export) = workload.export_in(cluster.name()) else { return None };
+            let Lookup::Found(export) = workload.written_export_in(cluster.name()) else { return None };
             export.annotated.get().filter(|annotations| annotations.has_named_target)?;
             Target::all_in(export.addresses).into_iter().next()
         };

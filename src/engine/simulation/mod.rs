@@ -337,7 +337,15 @@ impl Simulator {
         names: &SortedMap<OwnerName, Coverage>,
         at: &Coverage,
     ) -> AnsweringPools {
-        let answers = answering_pools(evaluation, &[&evaluation.general], at);
+        let mut answers = answering_pools(evaluation, &[&evaluation.general], at);
+        // Route 53 keeps answering with these clusters, although this server does not.
+        for set in &evaluation.stranded_sets {
+            let pools = evaluation.general.pools.iter().filter(|pool| pool.name == set.cluster);
+            let families = Family::ALL.into_iter().filter(|family| pools.clone().any(|pool| family.is_in(pool)));
+            for family in families {
+                answers.entry((set.cluster.clone(), family)).or_insert(false);
+            }
+        }
         match at {
             Coverage::Level { above, .. }
                 if answers.is_empty() && self.0.facts().options().empty_levels == EmptyLevels::Climb =>

@@ -92,6 +92,10 @@ impl<'a> Evaluator<'a> {
         let routed = workload.routed_host();
         let sets = routed.map(|host| DecidedSets::new(host, &general.pools, &published));
         let sets = sets.map(|sets| self.published_sets(workload, &rules, &clusters, &sets)).unwrap_or_default();
+        let stranded_sets = routed.map_or_else(Vec::new, |host| {
+            let drained = general.decider().decide(&general.health, &drains.all());
+            DecidedSets::new(host, &general.pools, &drained).stranded()
+        });
         Evaluation {
             terms: claim.rules.terms,
             is_steered: rules.is_steered,
@@ -99,10 +103,11 @@ impl<'a> Evaluator<'a> {
             check: rules.check.clone(),
             failback: self.record_failback(&rules, &general, &by_rule, &verdicts.unprobed, &drains),
             kept_failing: verdicts.kept_failing,
-            drains: drains.results(key, &general, &by_rule, routed),
+            drains: drains.results(key, &general, &by_rule, &stranded_sets),
             drain_ttl: drains.ttl_limit(),
             clusters,
             sets,
+            stranded_sets,
             general,
             by_rule,
             by_cluster,

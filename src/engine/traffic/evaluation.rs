@@ -22,8 +22,11 @@ use mcdns_model::{
 };
 
 use super::{
-    AudienceResult, RemainingAddress, clusters::ClusterResult, failback::RecordFailback, health::probes_of,
-    record_sets::PublishedSet,
+    AudienceResult, RemainingAddress,
+    clusters::ClusterResult,
+    failback::RecordFailback,
+    health::probes_of,
+    record_sets::{PublishedSet, StrandedSet},
 };
 
 /// The highest TTL while it is unknown which of several pools will get a ready endpoint first.
@@ -77,6 +80,8 @@ pub(crate) struct Evaluation {
     pub(crate) clusters: Vec<ClusterResult>,
     /// The record sets for Route 53, if routing annotations apply. They follow `published`.
     pub(crate) sets: Vec<PublishedSet>,
+    /// The sets that keep a cluster in use, now or once all drains are complete.
+    pub(crate) stranded_sets: Vec<StrandedSet>,
     /// The first result of [`Evaluation::host_rrsets`], with its TTL.
     pub(super) host_rrsets: OnceLock<(Ttl, Arc<[Rrset]>)>,
 }
@@ -154,7 +159,9 @@ impl Evaluation {
     /// Warns if only standby pools have addresses of one family. Clients that prefer this family never reach the
     /// preferred pools.
     pub(crate) fn family_finding(&self) -> Option<Diagnostic> {
-        let policy = self.source.as_ref()?;
+        if self.source.is_none() && self.sets.is_empty() {
+            return None;
+        }
         let pools = &self.general.pools;
         let families = &self.general.own().families;
         if families.len() != 2 {
@@ -167,10 +174,14 @@ impl Evaluation {
         let [(preferred, _), (standby, family)] = firsts;
         (rank(preferred) < rank(standby) && families.iter().all(FamilyDecision::has_answer)).then(|| {
             let field = if preferred.tier < standby.tier { "spec.failover.tiers" } else { "spec.weights" };
+            let rule = match &self.source {
+                Some(policy) => format!("{field} of TrafficPolicy {policy}"),
+                None => "the routing of the annotations".to_owned(),
+            };
             let preferred = &preferred.name;
             let standby = &standby.name;
             let message = format!(
-                "{field} of TrafficPolicy {policy} prefers {preferred}, which has no {family} address, so {family} \
+                "{rule} prefers {preferred}, which has no {family} address, so {family} \
                  clients go to {standby}"
             );
             let help = format!("give {preferred} an {family} address, or remove those of the other pools");

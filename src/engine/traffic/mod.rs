@@ -67,6 +67,7 @@ pub(crate) use self::{
     outcome::Outcome,
     pools::min_endpoints,
     probes::MEMBER_LANE,
+    record_sets::StrandedSet,
     remaining::remaining_addresses,
     track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };

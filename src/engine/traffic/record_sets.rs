@@ -5,6 +5,7 @@
 
 use mcdns_model::{
     ClusterName, Routing,
+    check::{Diagnostic, Reason, Severity, shorten},
     discovery::{SetClients, weight_of_set},
     health::ClusterPhase,
     steering::{ClusterTarget, Target},
@@ -28,6 +29,13 @@ pub(crate) struct PublishedSet {
     pub(crate) targets: Vec<ClusterTarget>,
 }
 
+/// A record set that stays although its object is down or drained.
+#[derive(Debug, Clone)]
+pub(crate) struct StrandedSet {
+    pub(crate) cluster: ClusterName,
+    identifier: String,
+}
+
 /// The record sets of a host name under one decision among its pools.
 pub(super) struct DecidedSets<'a> {
     host: &'a RoutedHost,
@@ -37,6 +45,19 @@ pub(super) struct DecidedSets<'a> {
     serving: Vec<&'a HostSet>,
 }
 
+impl StrandedSet {
+    pub(crate) fn finding(&self) -> Diagnostic {
+        let message = format!(
+            "the clients of the record set `{}` cannot leave {} at Route 53, because no other set includes their location",
+            shorten(&self.identifier),
+            self.cluster
+        );
+        Diagnostic::new(Reason::LocationWithoutFallback, message).with_severity(Severity::Warning).help(
+            "in another cluster, add an object for all other clients, such as one with aws-geolocation-country-code: \"*\"",
+        )
+    }
+}
+
 impl<'a> DecidedSets<'a> {
     pub(super) fn new(host: &'a RoutedHost, pools: &'a [Pool], decision: &'a Decision) -> Self {
         let mut sets = Self { host, pools, decision, serving: Vec::new() };
@@ -44,9 +65,16 @@ impl<'a> DecidedSets<'a> {
         sets
     }
 
-    /// Whether a cluster has a set whose clients no other set can serve, although the decision has removed the cluster.
-    pub(super) fn strands_clients_of(&self, cluster: &ClusterName) -> bool {
-        self.published().any(|set| set.cluster() == cluster && !self.is_serving(set))
+    /// Returns the sets that stay beside serving ones, because none of those can serve their clients.
+    pub(super) fn stranded(&self) -> Vec<StrandedSet> {
+        let stranded = self.published().filter(|set| !self.serving.is_empty() && !self.is_serving(set));
+        let describe = |set: &HostSet| {
+            Some(StrandedSet {
+                cluster: set.cluster().clone(),
+                identifier: set.routing.as_ref()?.set_identifier.clone(),
+            })
+        };
+        stranded.filter_map(describe).collect()
     }
 
     fn index_of(&self, set: &HostSet) -> Option<usize> {

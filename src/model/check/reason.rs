@@ -394,6 +394,8 @@ reasons! {
         PinWithoutPolicy = "pin-without-policy" [event: AtEverySite("PinWithoutPolicy")],
         /// A name ignores a pin, because the pinned clusters lack it, or `failover.pin` cannot apply.
         PinIgnored = "pin-ignored",
+        /// Route 53 keeps the record set of an object that is down or drained, because no other set includes its location.
+        LocationWithoutFallback = "location-without-fallback",
         /// A standby of a workload with `failback: Manual` has no endpoints, as a database has before its promotion.
         StandbyPassive = "standby-passive" [event: Never],
         /// Every standby of a workload is down or missing.

@@ -161,6 +161,13 @@ pub fn weight_of_set(routing: &Routing) -> Result<Option<u32>, &'static str> {
     }
 }
 
+/// Returns the weight that a set with an invalid value has in the answers of mcdns: the highest for a number that is too
+/// high, and otherwise the lowest that still gets traffic.
+pub fn weight_of_invalid_set(routing: &Routing) -> u32 {
+    let is_too_high = routing.properties.get(Routing::WEIGHT).is_some_and(|weight| weight.parse::<u64>().is_ok());
+    if is_too_high { u8::MAX.into() } else { 1 }
+}
+
 impl<'a> SetClients<'a> {
     /// Returns the clients of a record set.
     pub fn of(routing: &'a Routing) -> Self {

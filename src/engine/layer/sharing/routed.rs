@@ -17,7 +17,7 @@ use std::sync::Arc;
 use mcdns_model::{
     ClusterName, Routing, Timestamp,
     collections::{SortedMap, SortedSet, StableSort as _},
-    discovery::{Annotated, RoutingKind, weight_of_set},
+    discovery::{Annotated, RoutingKind, weight_of_invalid_set, weight_of_set},
     export::Export,
 };
 
@@ -31,7 +31,7 @@ use crate::{
     store::{Discovered, Exported, HostSet, RoutedHost, SharedHost, ViewedModel},
 };
 
-/// The weight of a set that has none, or an invalid one, beside sets that have one.
+/// The weight of a set that has none, beside sets that have one.
 const DEFAULT_WEIGHT: u32 = 1;
 
 impl Context<'_> {
@@ -156,7 +156,10 @@ fn can_serve(model: ViewedModel<'_>, export: &Export) -> bool {
 
 /// Returns one export for each cluster.
 fn pool(sets: &[HostSet]) -> Discovered {
-    let own_weight = |set: &HostSet| weight_of_set(set.routing.as_deref()?).unwrap_or(Some(DEFAULT_WEIGHT));
+    let own_weight = |set: &HostSet| {
+        let routing = set.routing.as_deref()?;
+        weight_of_set(routing).unwrap_or_else(|_| Some(weight_of_invalid_set(routing)))
+    };
     let is_weighted = sets.iter().any(|set| own_weight(set).is_some());
     let ttl = sets.iter().map(|set| set.exported.export.ttl).filter(|ttl| *ttl != 0).min().unwrap_or(0);
     let mut by_cluster: SortedMap<&ClusterName, Vec<(&Exported, u32)>> = SortedMap::new();

@@ -11,8 +11,8 @@ use mcdns_model::{
 };
 
 use super::DrainState;
+use crate::traffic::record_sets::StrandedSet;
 use crate::traffic::{AudienceResult, evaluation::DrainResult, remaining::remaining_addresses};
-use crate::{store::RoutedHost, traffic::record_sets::DecidedSets};
 
 /// The drains that apply to a record and name one of its pools, in the order in which they take effect.
 pub(crate) struct RecordDrains<'a>(Vec<&'a DrainState>);
@@ -45,6 +45,11 @@ impl<'a> RecordDrains<'a> {
         self.specs(|drain| drain.percent == 100)
     }
 
+    /// Returns the drains whatever their progress.
+    pub(crate) fn all(&self) -> Vec<&'a Drain> {
+        self.specs(|_| true)
+    }
+
     /// Returns the drains whose clusters have left the zone's content.
     pub(crate) fn withdrawn(&self) -> Vec<&'a Drain> {
         self.specs(|drain| drain.phase().is_some_and(DrainPhase::is_withdrawn))
@@ -65,22 +70,21 @@ impl<'a> RecordDrains<'a> {
         key: &RecordId,
         general: &AudienceResult,
         by_rule: &[AudienceResult],
-        routed: Option<&RoutedHost>,
+        stranded_sets: &[StrandedSet],
     ) -> Vec<DrainResult> {
         if self.0.is_empty() {
             return Vec::new();
         }
-        let decide = |audience: &AudienceResult| audience.decider().decide(&audience.health, &self.specs(|_| true));
+        let decide = |audience: &AudienceResult| audience.decider().decide(&audience.health, &self.all());
         let strict = general.policy.client_rules.iter().zip(by_rule).filter(|(rule, _)| rule.is_strict());
         let mut decisions = vec![(None, decide(general))];
         decisions.extend(strict.map(|(rule, one)| (Some(&rule.name), decide(one))));
-        let sets = routed.map(|host| DecidedSets::new(host, &general.pools, &decisions[0].1));
         let result = |(index, drain): (usize, &&DrainState)| {
             let mut effects = decisions.iter().map(|(rule, decision)| (*rule, decision.drains[index]));
             let blocked = effects.clone().find(|(_, effect)| effect.is_blocked());
             let decisive = blocked.or_else(|| effects.find(|(_, effect)| *effect == DrainEffect::Moved));
             let is_drained = |pool: &ClusterName| *pool == drain.spec.cluster;
-            let strands_clients = sets.as_ref().is_some_and(|sets| sets.strands_clients_of(&drain.spec.cluster));
+            let strands_clients = stranded_sets.iter().any(|set| is_drained(&set.cluster));
             let effect = match decisive {
                 Some((_, DrainEffect::Moved)) if strands_clients => DrainEffect::LastPool,
                 Some((_, effect)) => effect,

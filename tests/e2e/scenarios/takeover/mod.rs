@@ -179,7 +179,7 @@ fn publish_shop(zone: &Zone, clusters: &[Cluster]) -> Sets {
     sets
 }
 
-/// Makes the canary and the backend of the TCPRoute unready, and then ready again.
+/// Makes the canary and the backend of the TCP route unready, and then ready again.
 fn fail_pods(zone: &Zone, tokyo: &Cluster, all: &Sets) {
     let set_ready = |is_ready| {
         for name in ["shop/canary", "shop/database"] {

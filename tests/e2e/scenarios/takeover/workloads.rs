@@ -88,9 +88,9 @@ enum Form {
     Alb,
     /// A Service whose load balancer has an address.
     Address,
-    /// The Service behind a TCPRoute, with the Gateway's load balancer as its `target`.
+    /// The Service behind a TCP route, with the Gateway's load balancer as its `target`.
     Backend,
-    /// An ExternalName Service.
+    /// An `ExternalName` Service.
     External,
 }
 

@@ -1,12 +1,12 @@
 //! Tests the provider annotations of external-dns: record sets, and targets that stay names.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use mcdns_core::{
     discovery::SourceKind,
     dns::{OwnerName, RecordType},
 };
-use mcdns_engine::{NameAnnotations, ServedView};
+use mcdns_engine::{NameAnnotations, Scenario, ServedView, SimulatedOutcome, Simulator};
 use mcdns_model::{
     ResourceKind, Scope,
     check::{Reason, Severity},
@@ -51,7 +51,7 @@ impl Service<'_> {
             "{{apiVersion: v1, kind: Service, spec: {{type: LoadBalancer, selector: {{app: web}}}},
               metadata: {{name: {name}, namespace: shop, creationTimestamp: '2026-01-0{day}T00:00:00Z',
                           annotations: {{{}}}}},
-              status: {{loadBalancer: {{ingress: [{{{field}: {load_balancer}}}]}}}}}}",
+              status: {{loadBalancer: {{ingress: [{{{field}: '{load_balancer}'}}]}}}}}}",
             annotations.join(", ")
         );
         self.set_ready(files, true);
@@ -215,8 +215,13 @@ fn a_location_leaves_only_for_a_wider_one(#[case] of_paris: &str, #[case] is_wid
         let mut files = start();
         event(&mut files);
         assert_eq!(sets(&files).contains("a=US:1"), !is_wider);
+        assert_eq!(problems(&files).contains(&(Reason::LocationWithoutFallback, Severity::Warning)), !is_wider);
     }
     let mut files = start();
+    let scenario = Scenario::Fail { clusters: vec!["ohio".into()], regions: Vec::new() };
+    let simulator = Simulator::for_scenario(&files.engine, &scenario);
+    let simulation = simulator.simulate(&scenario, Duration::ZERO).expect("a known cluster");
+    assert_eq!(simulation.names[0].outcome, if is_wider { SimulatedOutcome::Moved } else { SimulatedOutcome::Kept });
     drain_ohio(&mut files);
     let report = files.engine.drain_report("ohio", Some(files.now)).expect("a drain");
     assert_eq!(report.records.iter().any(|(_, effect)| effect.is_blocked()), !is_wider);
@@ -311,6 +316,23 @@ fn a_mistake_is_named_and_the_name_is_served(#[case] annotations: &str, #[case] 
     assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
 }
 
+#[rstest]
+#[case::too_high("300", "1: 50%, 2: 50%")]
+#[case::no_number("1O", "1: 0%, 2")]
+fn an_invalid_weight_is_an_error(#[case] weight: &str, #[case] expected: &str) {
+    let of_ohio = format!("set-identifier=a aws-weight={weight}");
+    let files = federation(&[(OHIO, &of_ohio), (PARIS, "set-identifier=b aws-weight=255")]);
+    assert_eq!(problems(&files), [(Reason::InvalidAnnotation, Severity::Error)]);
+    assert_eq!(answers(&files, HOST, 1), expected);
+}
+
+#[test]
+fn a_standby_that_alone_has_a_family_is_reported() {
+    let paris = Service { load_balancer: "2001:db8::2", ..PARIS };
+    let files = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (paris, "set-identifier=b aws-weight=0")]);
+    assert_eq!(problems(&files), [(Reason::FamilyOnlyInStandby, Severity::Warning)]);
+}
+
 #[test]
 fn other_properties_adjust_the_merged_records() {
     let files = federation(&[(OHIO, "set-identifier=a alias=true"), (PARIS, "alias=false")]);
@@ -350,6 +372,11 @@ fn a_cname_needs_no_addresses_and_keeps_its_ttl() {
     files.wait(3600);
     let wanted = files.engine.default_view().wanted_name(&"example.com".parse().expect("a name"), &host());
     assert_eq!(wanted.and_then(|one| Some(one.rrset(RecordType::CNAME)?.ttl)), Some(300));
+    resolve(&mut files, "tunnel.test", &["192.0.2.7"]);
+    OHIO.put(&mut files, "target=next.test");
+    let wanted = files.engine.default_view().wanted_name(&"example.com".parse().expect("a name"), &host());
+    let next: OwnerName = "next.test".parse().expect("a name");
+    assert_eq!(wanted.expect("a name").rrsets[0].data()[0][..], *next.as_wire());
     cordon_ohio(&mut files);
     assert_eq!(published(&files), "");
 }
