@@ -94,7 +94,7 @@ impl ClusterResult {
     pub(crate) fn status_items(&self) -> Vec<LoadBalancerItem> {
         if self.outcome.is_used() && self.pool.backends.are_down() {
             self.load_balancer.targets.iter().map(Target::to_item).collect()
-        } else if self.outcome.is_used() || self.state().is_eligible() || self.lacks_only_addresses() {
+        } else if self.state().is_eligible() || self.lacks_only_addresses() {
             self.load_balancer.items.clone()
         } else {
             Vec::new()
