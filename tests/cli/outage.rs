@@ -208,7 +208,7 @@ fn a_drain_hides_no_outage_and_a_cordon_is_named_as_a_cause() {
     let program = start(&federation, &scratch);
     ask(&program, "cordon ohio-1").expect_code(0);
     until_prints(&program, "status", "ohio-1 is cordoned since 10:02:11 UTC: shop/checkout is down\n3 work");
-    until_prints(&program, "history --cluster ohio-1", "2 workloads failed over from ohio-1\ta cordon is in force");
+    until_prints(&program, "history --cluster ohio-1", "2 workloads failed over from ohio-1\tthe cluster is cordoned");
     ask(&program, "uncordon ohio-1").expect_code(0);
     until_prints(&program, "history", "2 workloads returned to ohio-1");
 
