@@ -107,7 +107,10 @@ fn table(items: &[TimelineItem], query: &Query) -> Markup {
         @for item in items {
             @let id = item.id.to_string();
             tr {
-                td { (widgets::time(item.at)) }
+                td {
+                    (widgets::time(item.at))
+                    @if let Some(last) = item.last_time() { " to\u{a0}" (widgets::time(last)) }
+                }
                 td { (tone(item.kind).badge(item.kind.label())) }
                 td {
                     a.cause href=(link(PATH, &[&filters[..], &[("entry", &id)]].concat())) { (prose(&item.summary)) }
@@ -134,6 +137,24 @@ fn workloads(item: &TimelineItem, offset: usize, query: &Query) -> Markup {
                 ul.plain { @for title in &page.items { li { (widgets::workload_link(title)) } } }
                 (widgets::pager(&page, offset, PAGE, PATH, query))
             }))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_merged_entry_shows_its_first_and_last_time() {
+        for (until, times) in [(999, 1), (42_000, 2)] {
+            let item = json!({"id": 0, "at": 0, "until": until, "kind": "failback", "summary": "201 workloads returned",
+                "clusters": [], "workloadCount": 201, "workloads": []});
+            let page = table(&[serde_json::from_value(item).unwrap()], &Query(Vec::new())).into_string();
+            assert_eq!(page.matches("<time ").count(), times, "{page}");
+            assert_eq!(page.contains("00:00:42 UTC"), times == 2, "{page}");
         }
     }
 }

@@ -135,6 +135,11 @@ pub(super) struct Reach {
 }
 
 impl TimelineItem {
+    /// The time of the last merged event, if that followed the first by a second or more.
+    pub fn last_time(&self) -> Option<Timestamp> {
+        (self.until >= self.at.plus_seconds(1)).then_some(self.until)
+    }
+
     /// The length of the outage that it ends, such as `29m29s`.
     pub fn outage(&self) -> Option<String> {
         self.outage_seconds.map(|seconds| TimeSpan(Duration::from_secs(seconds)).to_string())

@@ -51,12 +51,35 @@ pub(super) fn history(arguments: &args::History, settings: &Settings, output: Ou
 
 fn row(item: &TimelineItem) -> Vec<String> {
     let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
+    // Scripts parse the column TIME, so it has only the first time.
+    let what = match item.last_time() {
+        Some(last) => format!("{}, the last at {}", item.summary, last.to_utc()),
+        None => item.summary.clone(),
+    };
     vec![
         item.id.to_string(),
         item.at.to_utc(),
-        item.summary.clone(),
+        what,
         or_dash(&item.cause),
         or_dash(&item.actor),
         or_dash(&item.outage()),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_merged_entry_shows_its_first_and_last_time_in_the_same_columns() {
+        let summary = "201 workloads returned to ohio";
+        for (until, end) in [(999, ""), (42_000, ", the last at 1970-01-01T00:00:42Z")] {
+            let item = json!({"id": 7, "at": 0, "until": until, "kind": "failback", "summary": summary,
+                "clusters": ["ohio"], "workloadCount": 201, "workloads": []});
+            let line = row(&serde_json::from_value(item).unwrap()).join("\t");
+            assert_eq!(line, format!("7\t1970-01-01T00:00:00Z\t{summary}{end}\t-\t-\t-"));
+        }
+    }
 }
