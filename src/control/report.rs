@@ -3,8 +3,8 @@
 //!
 //! The report lists the site's clusters, and the names and addresses of the workloads in each, for servers that cannot
 //! read those clusters. A linked site adds *statements*: the items that it shares with the other sites, such as its
-//! configuration objects and cordons. Each change creates a *version* of the report with a higher sequence number. The
-//! `sites` module copies each version to the other sites.
+//! configuration objects and cordons. A site without links adds only its pins. Each change creates a *version* of the
+//! report with a higher sequence number. The `sites` module copies each version to the other sites.
 
 pub(crate) mod store;
 

@@ -72,7 +72,7 @@ pub use simulation::{
 };
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub use traffic::{
-    AppliedDrain, DrainCheckpoint, FailbackRole, RemainingAddress, SharedDrain, SiteContacts, Traffic, TrafficChanges,
-    TrafficEvent, TrafficEventKind, TrafficMemory, TrafficOptions,
+    AppliedDrain, DrainCheckpoint, FailbackRole, ForeignFailovers, RemainingAddress, SharedDrain, SiteContacts,
+    Traffic, TrafficChanges, TrafficEvent, TrafficEventKind, TrafficMemory, TrafficOptions,
 };
 pub use update::{Causes, HolderChange, NameChange, Update, ZoneDigests, both_zone_digests, zone_digest};

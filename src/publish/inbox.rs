@@ -9,7 +9,9 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::{ChangedNames, RoutedRule};
-use mcdns_model::{NamespacedName, check::shorten, collections::SortedMap, steering::Target, traffic::AddedField};
+use mcdns_model::{
+    NamespacedName, check::shorten, collections::SortedMap, site::SiteName, steering::Target, traffic::AddedField,
+};
 use mcdns_plan::{Plan, SkipReason, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -179,13 +181,19 @@ impl ZoneHandle {
         })
     }
 
+    /// The site that publishes the zone; `None` unless that is another site.
+    #[doc(hidden)]
+    pub fn publishing_site(&self) -> Option<SiteName> {
+        match self.lease.as_ref()?.status() {
+            LeaseStatus { holder, is_held: false, error: None, .. } => holder,
+            _ => None,
+        }
+    }
+
     /// The status condition that names the site which publishes the zone; `None` unless that is another site.
     #[doc(hidden)]
     pub fn standby_condition(&self) -> Option<PublishedCondition> {
-        let LeaseStatus { holder: Some(holder), is_held: false, error: None, .. } = self.lease.as_ref()?.status()
-        else {
-            return None;
-        };
+        let holder = self.publishing_site()?;
         Some(PublishedCondition {
             status: "Unknown",
             reason: "Standby",

@@ -98,6 +98,7 @@ pub(crate) fn stage(engine: &mut Engine, changes: EngineChanges) -> Option<Vec<O
         releases,
         policy_statuses,
         contacts,
+        failovers,
         failbacks,
         deletions,
         remote,
@@ -110,6 +111,7 @@ pub(crate) fn stage(engine: &mut Engine, changes: EngineChanges) -> Option<Vec<O
         engine.set_reported_status(policy, status);
     }
     let contacts_changed = contacts.is_some_and(|contacts| engine.set_site_contacts(contacts));
+    let failovers_changed = failovers.is_some_and(|failovers| engine.set_foreign_failovers(failovers));
     for (site, workload, report) in failbacks {
         engine.set_failback_report(site, &workload, report);
     }
@@ -126,8 +128,8 @@ pub(crate) fn stage(engine: &mut Engine, changes: EngineChanges) -> Option<Vec<O
         None => false,
     };
     let cordons_changed = cordons.is_some_and(|cordons| engine.set_ordered_cordons(cordons));
-    (forces_step || contacts_changed || drains_changed || cordons_changed || !observations.is_empty())
-        .then_some(observations)
+    let is_changed = contacts_changed || failovers_changed || drains_changed || cordons_changed;
+    (forces_step || is_changed || !observations.is_empty()).then_some(observations)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{Engine, Remote, RemoteEntry, SharedDrain, SiteContacts};
+use mcdns_engine::{Engine, ForeignFailovers, Remote, RemoteEntry, SharedDrain, SiteContacts};
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, Observation, RecordId,
     collections::SortedMap,
@@ -30,6 +30,8 @@ pub struct EngineChanges {
     pub policy_statuses: SortedMap<NamespacedName, Option<PolicyStatus>>,
     /// Which other servers have a current report here.
     pub contacts: Option<SiteContacts>,
+    /// How the policies in force at the other servers differ from those here.
+    pub failovers: Option<ForeignFailovers>,
     /// The changed failback delays and pins that a site reports for a workload. `None` means that it reports none.
     pub failbacks: Vec<(SiteName, RecordId, Option<Arc<FailbackReport>>)>,
     /// How the other servers treat the deletions that are pending here.

@@ -3,6 +3,8 @@
 //! For each workload, a server puts its running delays and its pins into one *statement*, a keyed item of the report
 //! that it sends to the other sites. This module passes these statements between the engine and the reports. The rules
 //! for failback are in the engine.
+//!
+//! A site without links states only its pins, so that a new Pod knows them while their policy is missing.
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
@@ -10,7 +12,8 @@ use mcdns_engine::{Engine, SiteContacts};
 use mcdns_model::{
     RecordId,
     collections::SortedMap,
-    site::SiteName,
+    report::SiteReport,
+    site::{SiteName, StatementKey, Statements},
     traffic::{Policy, failback::FailbackReport},
 };
 
@@ -40,12 +43,20 @@ impl SharedFailbacks {
         self.received.push((site.clone(), workload.clone(), report.cloned()));
     }
 
+    /// Whether the engine lacks a received statement.
+    pub(crate) fn is_due(&self) -> bool {
+        !self.received.is_empty()
+    }
+
     /// Adds the received statements and the set of sites with current reports to `changes`.
     pub(crate) fn resolve(&mut self, roster: &Roster, changes: &mut EngineChanges) {
         changes.failbacks = take(&mut self.received);
         let mut contacts =
             SiteContacts { own: roster.name().clone(), is_running: roster.is_running, ..SiteContacts::default() };
         for (site, peer) in roster.servers() {
+            let publishers = peer.header().map(|header| header.publishers.clone());
+            contacts.servers.insert(site.clone(), publishers.unwrap_or_default());
+            contacts.has_unread_server |= peer.header().is_none_or(|header| !header.is_complete);
             let Some(header) = peer.header() else { continue };
             if header.policy_schema < Some(Policy::SCHEMA) {
                 contacts.outdated.insert(site.clone(), header.policy_schema);
@@ -68,7 +79,21 @@ impl SharedFailbacks {
         self.own.get(workload).cloned()
     }
 
+    /// Returns the statement of a site without links; `None` if the workload has no pin.
+    pub(crate) fn pin_statement(&self, workload: &RecordId) -> Option<Arc<FailbackReport>> {
+        let pin = self.own.get(workload)?.pin.clone()?;
+        Some(Arc::new(FailbackReport { pin: Some(pin), ..FailbackReport::default() }))
+    }
+
     pub(crate) fn take_changed(&mut self) -> BTreeSet<RecordId> {
         take(&mut self.changed)
     }
+}
+
+/// Returns a report that has only the failback statements of `report`.
+pub(crate) fn only_failbacks(report: &SiteReport) -> SiteReport {
+    let statements = report.statements.iter().flat_map(|shard| shard.iter());
+    let failbacks = statements.filter(|(key, _)| matches!(key, StatementKey::Failback(_)));
+    let shard: Statements = failbacks.map(|(key, statement)| (key.clone(), Arc::clone(statement))).collect();
+    SiteReport { statements: vec![Arc::new(shard)], ..SiteReport::default() }
 }

@@ -28,6 +28,7 @@ use crate::{
     Digests, EngineChanges, Roster, SavedRoster, SharedFailbacks,
     config::{PolicyEdits, ReportedStatus, SharedConfig},
     facts::{self, Facts},
+    failback::only_failbacks,
     findings,
     operations::{self, Operations},
     records::{self, SharedRecords},
@@ -236,14 +237,14 @@ impl Sites {
         let roster = &self.roster;
         let is_dirty = take(&mut self.is_dirty);
         self.operations.observe_drains(&engine.facts().options().system_namespace, &local);
-        self.edits.filter(engine, &mut local);
+        self.edits.filter(roster, engine, &mut local);
         self.config.observe(roster, engine, &mut local, now);
         let mut changes = EngineChanges { observations: local, ..EngineChanges::default() };
         if is_dirty || self.config.is_due() {
             self.config.resolve(roster, engine, now, &mut changes);
         }
         changes.policy_statuses = self.status.take_policy_statuses();
-        if is_dirty {
+        if is_dirty || self.failbacks.is_due() {
             self.failbacks.resolve(roster, &mut changes);
         }
         changes.forces_step = !changes.policy_statuses.is_empty() || !changes.failbacks.is_empty();
@@ -290,7 +291,7 @@ impl Sites {
         self.config.expire_fallbacks(now);
         let roster = &self.roster;
         let has_all_sites = roster.is_known() && !roster.awaits_link() && !self.lacks_statements();
-        let has_edits = self.edits.review(engine, self.is_complete && has_all_sites);
+        let has_edits = self.edits.review(roster, engine, self.is_complete && has_all_sites);
         roster.is_linked() && (self.operations.review(roster, engine, leads, now) || self.facts.is_due(now))
             || self.config.is_due()
             || has_edits
@@ -390,9 +391,12 @@ impl Sites {
         }
     }
 
-    /// Returns a statement for this site's report. Only linked servers make statements.
+    /// Returns a statement for this site's report. An agent makes none, and a site without links states only its pins.
     pub fn statement(&self, key: &StatementKey) -> Option<Arc<Statement>> {
         let statement = match key {
+            StatementKey::Failback(workload) if !self.roster.is_linked() => {
+                Statement::Failback(self.failbacks.pin_statement(workload)?)
+            }
             _ if !self.roster.is_server() => return None,
             StatementKey::Fact(key) => Statement::Fact(self.facts.statement(key)?),
             StatementKey::Config(key) => {
@@ -453,8 +457,14 @@ impl Sites {
             None if is_own => self.roster.own_report(),
             None => None,
         };
-        let changes = match report {
-            Some(report) if self.roster.is_server() => self.received.entry(site.clone()).or_default().replace(report),
+        let changes = match (report, &self.roster.own_report) {
+            (Some(report), _) if self.roster.is_server() => {
+                self.received.entry(site.clone()).or_default().replace(report)
+            }
+            // Without links only pins apply. The report may have other statements from the time before an unlink.
+            (_, Some(own)) if is_own && !self.roster.is_linked() => {
+                self.received.entry(site.clone()).or_default().replace(&only_failbacks(own))
+            }
             _ => self.received.remove(site).unwrap_or_default().replace(&SiteReport::default()),
         };
         self.facts.config_deletions.receive(site, is_own, &changes);

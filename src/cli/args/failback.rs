@@ -27,7 +27,7 @@ pub(crate) struct Failback {
     /// Its namespace [default: that of the context]
     #[arg(long, short, value_name = "NAMESPACE", value_parser = object_name)]
     pub(crate) namespace: Option<String>,
-    /// End the pins even if this site sees no healthy pool in an earlier tier
+    /// End the pins even if this site sees no healthy pool in an earlier tier, or another site has other tiers
     #[arg(long)]
     pub(crate) force: bool,
     /// Show what would move, and change nothing
@@ -48,9 +48,9 @@ Examples:
 /// Move traffic to a standby of a TrafficPolicy with `failback: Manual`, and keep it there.
 ///
 /// Writes the cluster and the time to spec.failover.pin, and waits until the status shows the pin. The earlier tiers
-/// leave the answers at once, even if the standby is not ready, and every site follows. `mcdns failback` ends the pin.
-/// It needs only the rights to get and patch that policy. The exit code is 1 if it refuses, or if the pin does not
-/// apply in time.
+/// leave the answers at once, even if the standby is not ready. Linked sites follow; the command names those that have
+/// not confirmed the pin. `mcdns failback` ends the pin. It needs only the rights to get and patch that policy. The
+/// exit code is 1 if it refuses, or if the pin does not apply in time.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = PIN_EXAMPLES)]
 pub(crate) struct Pin {

@@ -6,7 +6,10 @@ use mcdns_model::{
     Timestamp,
     check::OneLine,
     collections::SortedSet,
-    traffic::{after, failback::PinEffect},
+    traffic::{
+        after,
+        failback::{PinEffect, TIERS_DIFFER},
+    },
 };
 use mcdns_runtime::now;
 use serde_json::{Value, json};
@@ -26,6 +29,10 @@ pub(super) fn failback(arguments: &Failback, settings: &Settings, output: Output
             PolicyClient::connect(&arguments.policy, arguments.namespace.clone(), &arguments.host, settings, output)
                 .await?;
         let mut state = policy.read().await?;
+        if !arguments.force {
+            state = await_status(&policy, state).await?;
+            state = policy.await_reports(state, TIERS_DIFFER).await?;
+        }
         if let Some(due) = next_pin(&state) {
             output.say(&format!(
                 "a workload has just failed over; the failback waits for its pin, which is due at {}",
@@ -48,6 +55,16 @@ pub(super) fn failback(arguments: &Failback, settings: &Settings, output: Output
     })
 }
 
+/// Waits until the status of a pinned policy follows its last edit, which may have changed the tiers.
+async fn await_status(policy: &PolicyClient, mut state: PolicyState) -> Result<PolicyState> {
+    let deadline = Instant::now() + TIMEOUT;
+    while state.is_status_outdated() && !state.current_pins().is_empty() && Instant::now() < deadline {
+        sleep(POLL).await;
+        state = policy.read().await?;
+    }
+    Ok(state)
+}
+
 fn next_pin(state: &PolicyState) -> Option<Timestamp> {
     parse_time(state.status.next_pin_time.as_deref()?).map(Timestamp)
 }
@@ -60,14 +77,16 @@ async fn end_pins(policy: &PolicyClient, state: &PolicyState, arguments: &Failba
         }
         return Ok(Outcome::Fine);
     }
+    if state.true_condition(TIERS_DIFFER).is_some() {
+        output.say("the sites have different tiers, so the following holds only for this site");
+    }
     for pin in &pins {
         output.print(&(describe(pin) + "\n"))?;
     }
-    if !arguments.force && pins.iter().any(lacks_healthy_tier) {
-        output.say(
-            "nothing was changed, because an earlier tier is not healthy\n  help: `mcdns explain NAME` shows why; \
-             --force ends the pins anyway, and a workload that stays failed over is pinned again",
-        );
+    if !arguments.force
+        && let Some(refusal) = refusal(state)
+    {
+        output.say(&format!("nothing was changed, because {refusal}"));
         return Ok(Outcome::Findings);
     }
     if arguments.dry_run {
@@ -82,6 +101,32 @@ async fn end_pins(policy: &PolicyClient, state: &PolicyState, arguments: &Failba
     }
     policy.edit(patch, "resume").await?;
     await_end(policy, &pins, output).await
+}
+
+/// Says why the pins end only with `--force`, and what to do.
+fn refusal(state: &PolicyState) -> Option<String> {
+    if state.is_status_outdated() {
+        return Some(
+            "the status does not follow the last edit of the policy\n  help: `mcdns status` shows whether a leader \
+             runs; --force ends the pins anyway"
+                .to_owned(),
+        );
+    }
+    if let Some(difference) = state.true_condition(TIERS_DIFFER) {
+        return Some(format!(
+            "{}\n  help: give the policy the same spec.failover.tiers at every site; --force ends the pins anyway, and \
+             each site then serves its own first healthy tier",
+            OneLine(difference)
+        ));
+    }
+    if state.current_pins().iter().any(lacks_healthy_tier) {
+        return Some(
+            "an earlier tier is not healthy\n  help: `mcdns explain NAME` shows why; --force ends the pins anyway, and \
+             a workload that stays failed over is pinned again"
+                .to_owned(),
+        );
+    }
+    None
 }
 
 /// Whether the pinned pools would keep traffic without the pin, or no pool would be healthy.
@@ -134,6 +179,20 @@ async fn await_end(policy: &PolicyClient, resumed: &[PinStatus], output: Output)
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_void_pin_needs_force_while_a_site_has_other_tiers_or_the_status_is_outdated() {
+        let refusal_of = |observed: i64, conditions: Value| {
+            let status = json!({"observedGeneration": observed, "conditions": conditions, "pins": [{"state": "Void"}]});
+            let status = serde_json::from_value(status).unwrap();
+            refusal(&PolicyState { generation: Some(2), status, ..PolicyState::default() })
+        };
+        let differ = json!([{"type": "TiersDiffer", "status": "True", "message": "site ohio has other tiers"}]);
+        assert!(refusal_of(2, differ).unwrap().starts_with("site ohio has other tiers\n"));
+        assert!(refusal_of(1, json!([])).unwrap().starts_with("the status does not follow"));
+        assert_eq!(refusal_of(1, json!([{"type": "Accepted", "status": "False"}])), None);
+        assert_eq!(refusal_of(2, json!([])), None);
+    }
 
     #[test]
     fn each_pin_says_what_moves_and_only_an_unhealthy_tier_needs_force() {

@@ -2,7 +2,12 @@
 
 use anyhow::Result;
 use mcdns_api::traffic::{format_time, parse_time};
-use mcdns_model::{Timestamp, check::OneLine, collections::SortedSet, traffic::failback::PinRequest};
+use mcdns_model::{
+    Timestamp,
+    check::OneLine,
+    collections::SortedSet,
+    traffic::failback::{PIN_UNCONFIRMED, PinRequest},
+};
 use mcdns_runtime::now;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -43,7 +48,7 @@ pub(super) fn pin(arguments: &Pin, settings: &Settings, output: Output) -> Resul
 }
 
 /// Says why a cluster cannot be pinned, and what to do.
-fn refusal(PolicyState { failover, status }: &PolicyState, cluster: &str) -> Option<String> {
+fn refusal(PolicyState { failover, status, .. }: &PolicyState, cluster: &str) -> Option<String> {
     if failover.failback.as_deref() != Some("Manual") {
         return Some(
             "its failback is automatic\n  help: set spec.failover.failback to Manual, or use `mcdns drain CLUSTER`"
@@ -67,7 +72,7 @@ fn refusal(PolicyState { failover, status }: &PolicyState, cluster: &str) -> Opt
 }
 
 /// Returns a time after that of every known pin, even if another clock is ahead.
-fn next_time(PolicyState { failover, status }: &PolicyState, now: Timestamp) -> Timestamp {
+fn next_time(PolicyState { failover, status, .. }: &PolicyState, now: Timestamp) -> Timestamp {
     let known = status.pins.iter().map(|pin| &pin.creation_time).chain(failover.pin.as_ref().map(|pin| &pin.time));
     known.filter_map(|time| parse_time(time)).map(|time| Timestamp(time + 1)).fold(now, Timestamp::max)
 }
@@ -76,11 +81,10 @@ async fn await_pin(policy: &PolicyClient, request: &PinRequest, output: Output) 
     let id = request.id();
     let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
-        if policy.read().await?.current_pins().iter().any(|pin| pin.id == *id) {
-            output.say(&format!(
-                "{} is pinned to {} (pin {id}); clients follow within the TTL",
-                policy.title, request.cluster
-            ));
+        let state = policy.read().await?;
+        if state.current_pins().iter().any(|pin| pin.id == *id) {
+            let state = policy.await_reports(state, PIN_UNCONFIRMED).await?;
+            output.say(&format!("{} is pinned to {} (pin {id}); {}", policy.title, request.cluster, reach(&state)));
             return Ok(Outcome::Fine);
         }
         sleep(POLL).await;
@@ -92,6 +96,18 @@ async fn await_pin(policy: &PolicyClient, request: &PinRequest, output: Output) 
     Ok(Outcome::Findings)
 }
 
+/// Says which clients follow the pin.
+fn reach(state: &PolicyState) -> String {
+    let Some(unconfirmed) = state.true_condition(PIN_UNCONFIRMED) else {
+        return "clients follow within the TTL".to_owned();
+    };
+    format!(
+        "{}\n  help: while such a site runs, its name servers and publishers may lead to an earlier tier, so stop the \
+         old primary before you promote the standby; `mcdns status` warns until every site has the pin",
+        OneLine(unconfirmed)
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, from_value};
@@ -100,7 +116,7 @@ mod tests {
 
     fn policy(failback: &str, status: Value) -> PolicyState {
         let failover = json!({"failback": failback, "tiers": [{"clusters": ["ohio"]}, {"clusters": ["tokyo"]}]});
-        PolicyState { failover: from_value(failover).unwrap(), status: from_value(status).unwrap() }
+        PolicyState { generation: None, failover: from_value(failover).unwrap(), status: from_value(status).unwrap() }
     }
 
     #[test]
@@ -111,6 +127,14 @@ mod tests {
         assert!(!accepts("Manual", json!({"standbys": []}), "tokyo"));
         assert!(!accepts("Manual", json!({}), "ohio"));
         assert!(!accepts("Automatic", json!({}), "tokyo"));
+    }
+
+    #[test]
+    fn clients_are_said_to_follow_only_if_every_site_has_confirmed_the_pin() {
+        let message = "the pin is not confirmed by site ohio (publisher bind)";
+        let conditions = json!([{"type": "PinUnconfirmed", "status": "True", "message": message}]);
+        assert_eq!(reach(&policy("Manual", json!({"conditions": conditions}))).lines().next(), Some(message));
+        assert_eq!(reach(&policy("Manual", json!({}))), "clients follow within the TTL");
     }
 
     #[test]

@@ -14,6 +14,7 @@ use mcdns_control::join::Failure;
 use mcdns_model::traffic::failback::PinEffect;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
 
 use super::{kube_clients, server_choice::ServerChoice};
 use crate::{args::Host, output::Output, settings::Settings};
@@ -22,6 +23,8 @@ use crate::{args::Host, output::Output, settings::Settings};
 const MANAGER: &str = "mcdns-failback";
 /// How long the leader may take to make or end a pin. It allows for one change of leader.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the reports of linked sites may take to arrive. It is short, because one of the sites is often lost.
+const REPORT_TIME: Duration = Duration::from_secs(5);
 pub(super) const POLL: Duration = Duration::from_millis(250);
 
 /// One TrafficPolicy in the host.
@@ -35,6 +38,7 @@ pub(super) struct PolicyClient {
 /// The parts of a TrafficPolicy that concern its pins.
 #[derive(Default)]
 pub(super) struct PolicyState {
+    pub(super) generation: Option<i64>,
     pub(super) failover: FailoverSpec,
     pub(super) status: PolicyStatus,
 }
@@ -43,6 +47,19 @@ impl PolicyState {
     /// Returns the pins that have not ended.
     pub(super) fn current_pins(&self) -> Vec<PinStatus> {
         self.status.pins.iter().filter(|pin| pin.state != PinEffect::Ended.as_str()).cloned().collect()
+    }
+
+    /// Returns the message of a condition, if that condition is true.
+    pub(super) fn true_condition(&self, kind: &str) -> Option<&str> {
+        let condition = self.status.conditions.iter().find(|one| one.kind == kind && one.status == "True")?;
+        Some(&condition.message)
+    }
+
+    /// Whether the status has yet to follow the last edit. If that edit was refused, the status stays that of the
+    /// version in force.
+    pub(super) fn is_status_outdated(&self) -> bool {
+        let is_refused = self.status.conditions.iter().any(|one| one.kind == "Accepted" && one.status == "False");
+        self.status.observed_generation < self.generation && !is_refused
     }
 }
 
@@ -75,7 +92,21 @@ impl PolicyClient {
         let unreadable = |part| format!("the {part} of {} cannot be read", self.title);
         let failover = Option::deserialize(&object.data["spec"]["failover"]).with_context(|| unreadable("spec"))?;
         let status = Option::deserialize(&object.data["status"]).with_context(|| unreadable("status"))?;
-        Ok(PolicyState { failover: failover.unwrap_or_default(), status: status.unwrap_or_default() })
+        Ok(PolicyState {
+            generation: object.metadata.generation,
+            failover: failover.unwrap_or_default(),
+            status: status.unwrap_or_default(),
+        })
+    }
+
+    /// Waits for at most [`REPORT_TIME`] until a condition about linked sites ends, and returns the last state.
+    pub(super) async fn await_reports(&self, mut state: PolicyState, condition: &str) -> Result<PolicyState> {
+        let deadline = Instant::now() + REPORT_TIME;
+        while state.true_condition(condition).is_some() && Instant::now() < deadline {
+            sleep(POLL).await;
+            state = self.read().await?;
+        }
+        Ok(state)
     }
 
     /// Merges a patch into `spec.failover`, and checks that the API server has stored `field`.

@@ -21,7 +21,7 @@ use crate::{
     guard::{DeletionGuard, SharedHolds},
     layer::HolderRole,
     store::{Remote, RemoteEntry},
-    traffic::{FailbackRole, SharedDrain, SiteContacts},
+    traffic::{FailbackRole, ForeignFailovers, SharedDrain, SiteContacts},
 };
 
 impl Engine {
@@ -97,6 +97,12 @@ impl Engine {
     /// Sets which reports of linked sites are current. Returns whether that needs an update.
     pub fn set_site_contacts(&mut self, sites: SiteContacts) -> bool {
         self.traffic.set_site_contacts(sites)
+    }
+
+    /// Sets how the policies in force at linked servers differ from those here. Returns whether that needs an update.
+    #[doc(hidden)]
+    pub fn set_foreign_failovers(&mut self, failovers: ForeignFailovers) -> bool {
+        self.traffic.set_foreign_failovers(failovers)
     }
 
     /// Sets or removes what a site reports about the failback delays and the pin of a workload, for the next update.

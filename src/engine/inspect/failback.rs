@@ -13,7 +13,7 @@ use mcdns_model::{
     },
 };
 
-use super::{Inspector, health::abridged_list};
+use super::{Inspector, health::abridged_list, pin_sites::unconfirmed_finding};
 use crate::traffic::{WorkloadFailback, is_known_pool};
 
 /// The pins that the workloads of a policy may get.
@@ -59,7 +59,7 @@ impl<'a> Inspector<'a> {
         all
     }
 
-    fn failbacks_of(&self, name: &NamespacedName, policy: &Policy) -> Vec<&WorkloadFailback> {
+    pub(super) fn failbacks_of(&self, name: &NamespacedName, policy: &Policy) -> Vec<&WorkloadFailback> {
         let workloads: BTreeSet<RecordId> = policy.records().collect_btree();
         let governed = workloads.iter().filter(|workload| self.traffic.governing_policy(workload) == Some(name));
         governed.filter_map(|workload| self.traffic.failbacks().of(workload)).collect()
@@ -84,13 +84,12 @@ impl<'a> Inspector<'a> {
 
     /// Returns the findings about each pin of a policy that has not ended.
     pub(super) fn pin_findings(&self, name: &NamespacedName, policy: &Policy) -> Vec<Diagnostic> {
-        if policy.failover.failback != Failback::Manual {
-            return Vec::new();
-        }
         let mut findings = Vec::new();
         for state in self.failbacks_of(name, policy) {
-            findings.extend(state.statuses.iter().filter_map(|status| self.pin_finding(name, status)));
+            let statuses = state.statuses.iter().filter(|status| state.pins.scope.covers(&status.pin));
+            findings.extend(statuses.filter_map(|status| self.pin_finding(name, status)));
             findings.extend(self.unpinned_finding(state));
+            findings.extend(unconfirmed_finding(state));
         }
         findings
     }
@@ -133,7 +132,13 @@ impl<'a> Inspector<'a> {
             }
             PinEffect::Void => {
                 let message = format!("{workload} {pinned}, which is the first tier now");
-                let help = format!("the pin applies again if the tiers are reordered; to end it, {command}");
+                let help = match self.describe_other_tiers(policy) {
+                    Some(difference) => format!(
+                        "{difference}, so the pin may still be needed there; give every site the same tiers, and only \
+                         then {command}"
+                    ),
+                    None => format!("the pin applies again if the tiers are reordered; to end it, {command}"),
+                };
                 Some(Diagnostic::new(Reason::PinVoid, message).with_severity(Severity::Info).help(help))
             }
             PinEffect::Refused | PinEffect::Ended => None,

@@ -23,6 +23,7 @@ mod hostnames;
 mod missing;
 mod name_servers;
 mod no_targets;
+mod pin_sites;
 mod policies;
 mod policy_edits;
 mod policy_references;

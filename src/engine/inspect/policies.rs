@@ -40,7 +40,7 @@ pub struct PolicyReport {
     pub status: PolicyStatus,
     /// What `mcdns pin` and `mcdns failback` need to know.
     pub outlook: PinOutlook,
-    /// The conditions `Accepted`, `Conflict`, `Degraded` and `Healthy`.
+    /// The conditions `Accepted`, `Conflict`, `Degraded` and `Healthy`, and any about pins at linked sites.
     pub conditions: Vec<RecordCondition>,
 }
 
@@ -121,7 +121,7 @@ impl Inspector<'_> {
         });
         let health: SortedSet<_> = health.collect();
         let messages: Vec<&str> = health.iter().map(|(.., message)| &**message).collect();
-        let conditions = vec![
+        let mut conditions = vec![
             condition("Accepted", true, "Accepted", "the policy is valid".to_owned()),
             problem_condition("Conflict", summary(true), "NoConflict", "no older policy refers to its records"),
             problem_condition("Degraded", summary(false), "Complete", "every field is in effect"),
@@ -139,6 +139,7 @@ impl Inspector<'_> {
                 (None, false) => condition("Healthy", true, "Healthy", "no address fails its check".to_owned()),
             },
         ];
+        conditions.extend(self.pin_conditions(name, policy));
         Some(PolicyReport {
             policy: policy.clone(),
             object: object.clone(),

@@ -15,8 +15,7 @@ use mcdns_model::{
     RecordId,
     collections::{CollectBTree as _, SortedMap},
     traffic::{
-        AddressVerdict, CheckPolicy, Decision, Failback, FamilyDecision, HealthView, Policy, Pool, Probe, Protocol,
-        failback::Pin,
+        AddressVerdict, CheckPolicy, Decision, FamilyDecision, HealthView, Policy, Pool, Probe, Protocol, failback::Pin,
     },
 };
 
@@ -136,8 +135,7 @@ impl<'a> Evaluator<'a> {
         let is_implied = self.implies_traffic(key, workload);
         let drains = self.traffic.drains.applying(key, self.model);
         let is_drained = drains.iter().any(|drain| workload.is_in(&drain.spec.cluster));
-        let is_automatic = governing.is_some() && policy.failover.failback == Failback::Automatic;
-        let pin = if is_automatic { None } else { self.traffic.failbacks.pin_in_force(key) };
+        let pin = self.traffic.failbacks.pin_in_force(key);
         let is_steered = governing.is_some() || pin.is_some() || is_implied || is_drained;
         Rules { key, governing, policy, check, is_implied, pin, drains, is_steered }
     }

@@ -73,7 +73,7 @@ pub(crate) use self::{
 };
 pub use self::{
     drains::{AppliedDrain, DrainCheckpoint, SharedDrain},
-    failback::{FailbackRole, SiteContacts},
+    failback::{FailbackRole, ForeignFailovers, SiteContacts},
     remaining::RemainingAddress,
     track::{TrafficEvent, TrafficEventKind},
 };

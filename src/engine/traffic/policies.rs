@@ -70,10 +70,13 @@ impl Traffic {
         self.policies.indexed.keys()
     }
 
-    /// Returns the names of the policies with `failback: Manual`.
+    /// Returns the names of the policies with `failback: Manual`, here or at a linked server.
     pub fn manual_policies(&self) -> impl Iterator<Item = &NamespacedName> {
         let policies = self.policies.indexed.iter();
-        policies.filter(|(_, (_, policy))| policy.failover.failback == Failback::Manual).map(|(name, _)| name)
+        let manual = policies.filter(|(name, (_, policy))| {
+            policy.failover.failback == Failback::Manual || self.failbacks.is_manual_elsewhere(name)
+        });
+        manual.map(|(name, _)| name)
     }
 
     /// Notes that the conditions of the policies with [added fields](Policy::added_fields) may differ.

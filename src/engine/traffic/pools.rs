@@ -214,6 +214,7 @@ impl<'a> Evaluator<'a> {
             policy: Arc::clone(&all.policy),
             ready: all.ready.clone(),
             best_cluster: all.best_cluster,
+            pinned_tier: all.pinned_tier,
             ..Candidates::default()
         };
         self.await_unknown_pools(&mut narrowed, rules, Some(&rule.to));

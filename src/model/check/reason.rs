@@ -386,6 +386,8 @@ reasons! {
         FailbackWaiting = "failback-waiting" [event: AtEverySite("FailbackWaiting")],
         /// One linked site has pinned a workload to a later tier, and another has kept serving an earlier one.
         PinDisputed = "pin-disputed" [event: AtEverySite("PinDisputed")],
+        /// A linked site has not confirmed a pin, so its name servers and publishers may still lead to an earlier tier.
+        PinUnconfirmed = "pin-unconfirmed" [event: Never],
         /// The tiers of a pinned workload were reordered, so its pin removes nothing.
         PinVoid = "pin-void" [event: Never],
         /// The pinned clusters no longer have a workload, so its global names and host names have no address.

@@ -47,8 +47,8 @@ pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;
 pub use policy::{
-    AddedField, Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy,
-    RecordHealth, Tier, Weights, WhenNone,
+    AddedField, Affinity, ExternalTarget, Failback, FailoverPolicy, LastValidSpec, Policy, PolicyStatus,
+    ReadinessPolicy, RecordHealth, Tier, Weights, WhenNone,
 };
 pub use pool::{Exclusion, Location, Pool, ReadyEndpoints, ReportedPool};
 pub use state::{PoolState, Wording};

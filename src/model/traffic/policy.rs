@@ -56,9 +56,19 @@ pub struct Policy {
     pub external_targets: Vec<ExternalTarget>,
     /// `spec.clientRules`.
     pub client_rules: ClientRules,
-    /// `status.lastValid` and its generation. This is the last spec that the leader accepted. The engine compares the
-    /// current spec with it to check an edit, and then clears the field, so it is never stored.
-    pub last_valid: Option<(Arc<Self>, Option<i64>)>,
+    /// `status.lastValid`. The check of edits clears this field, so it is never stored.
+    pub last_valid: Option<LastValidSpec>,
+}
+
+/// The last spec of a policy that the leader has accepted and written to the status.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LastValidSpec {
+    /// The spec.
+    pub policy: Arc<Policy>,
+    /// Its generation.
+    pub generation: Option<i64>,
+    /// The generation of the current spec, if that is invalid and this one stands in for it.
+    pub invalid_generation: Option<i64>,
 }
 
 /// A field that routes traffic, but is missing from the spec that publishers receive. That type is part of the
@@ -200,7 +210,7 @@ impl Policy {
     /// Returns a copy whose `last_valid` is the given version from the policy's status.
     #[must_use]
     pub fn with_last_valid(&self, policy: Arc<Self>, generation: Option<i64>) -> Self {
-        Self { last_valid: Some((policy, generation)), ..self.clone() }
+        Self { last_valid: Some(LastValidSpec { policy, generation, invalid_generation: None }), ..self.clone() }
     }
 
     /// Returns [`Policy::selected_by`] of all its targets.

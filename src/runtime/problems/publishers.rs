@@ -63,6 +63,9 @@ impl ProblemList {
                     }
                 }
             };
+            if let Some(site) = handle.publishing_site() {
+                of_names.extend(state.engine().inspect().pins_unconfirmed_by_publisher(&site, apex));
+            }
             let usage = publishing.usage(name, apex);
             if let Some(usage) = &usage {
                 of_zone.extend(usage.finding());

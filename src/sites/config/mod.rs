@@ -27,7 +27,7 @@ mod tombstones;
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_engine::{Engine, Update};
+use mcdns_engine::{Engine, ForeignFailovers, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     check::Diagnostic,
@@ -61,6 +61,9 @@ pub struct SharedConfig {
     changed: SortedSet<Key>,
     conflicts: SortedMap<ObjectKey, Vec<Conflict>>,
     fallbacks: SortedMap<ObjectKey, Fallback>,
+    failovers: ForeignFailovers,
+    /// `failovers` has changed since the engine last received it.
+    has_new_failovers: bool,
     /// No finding in `fallbacks` ends before this time.
     next_expiry: Option<Timestamp>,
     /// The stamp annotations that the leader must write.
@@ -155,9 +158,9 @@ impl SharedConfig {
         }
     }
 
-    /// Whether [`SharedConfig::resolve`] has objects to merge.
+    /// Whether [`SharedConfig::resolve`] has objects to merge, or a result for the engine.
     pub(crate) fn is_due(&self) -> bool {
-        !self.awaits_host && !self.dirty.is_empty()
+        !self.awaits_host && (!self.dirty.is_empty() || self.has_new_failovers)
     }
 
     /// Replaces the local copies among these observations with the winning copies.
@@ -189,8 +192,8 @@ impl SharedConfig {
         }
     }
 
-    /// Adds the objects whose winning copy has changed with the links or reports, and newly released holds, to
-    /// `changes`.
+    /// Adds to `changes` the objects whose winning copy has changed with the links or reports, newly released holds,
+    /// and how the policies differ at other servers.
     pub(crate) fn resolve(&mut self, roster: &Roster, engine: &Engine, now: Timestamp, changes: &mut EngineChanges) {
         self.resolve_with(LinkState::of(roster), engine, now, changes);
     }
@@ -287,6 +290,10 @@ impl SharedConfig {
         let mut observations = Vec::new();
         self.merge(links, engine, &mut observations, now);
         changes.observations.extend(observations);
+        if !self.awaits_host {
+            changes.failovers = Some(self.failovers.clone());
+            self.has_new_failovers = false;
+        }
     }
 
     /// Merges the objects in `observations` and in `dirty`, and puts their winning copies into `observations`.
@@ -364,9 +371,13 @@ impl SharedConfig {
         let shared = self.objects.entry(key.clone()).or_default();
         shared.load(key, engine);
         let before = shared.statement.clone();
-        let Decision { effective, conflicts, fallback, due } =
+        let Decision { effective, conflicts, fallback, failovers, due } =
             shared.decide(key, change, self.fallbacks.get(key), &self.context, engine, now);
         self.next_expiry = fallback.iter().map(|fallback| fallback.until).chain(self.next_expiry).min();
+        if key.kind == ResourceKind::TrafficPolicy {
+            let failovers = Some(failovers).filter(|failovers| !failovers.is_empty());
+            self.has_new_failovers |= set(&mut self.failovers, &key.namespaced_name(), failovers);
+        }
         let changes = [
             before != shared.statement,
             set(&mut self.conflicts, key, Some(conflicts).filter(|conflicts| !conflicts.is_empty())),

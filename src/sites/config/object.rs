@@ -19,7 +19,7 @@ use mcdns_model::{
         SiteName,
         config::{Content, ObjectStatement, Sharing, SiteCopy, Stamp},
     },
-    traffic::Policy,
+    traffic::{FailoverPolicy, Policy},
 };
 
 use super::{
@@ -63,11 +63,14 @@ pub(super) enum LocalChange {
 }
 
 /// The result of [`SharedObject::decide`].
+#[derive(Default)]
 pub(super) struct Decision {
     /// The object that the engine gets, or `None` if no copy applies.
     pub(super) effective: Option<Content>,
     pub(super) conflicts: Vec<Conflict>,
     pub(super) fallback: Option<Fallback>,
+    /// For a policy, the other servers at which other tiers or another `failback` are in force.
+    pub(super) failovers: SortedMap<SiteName, FailoverPolicy>,
     /// The stamp annotation that the leader must write to the local copy.
     pub(super) due: Option<Stamp>,
 }
@@ -179,7 +182,7 @@ impl SharedObject {
         if local.as_ref().is_some_and(|local| local.object.origin.is_some()) {
             tombstones::apply(key, &mut precedence::reported_copies(&self.reported), &mut tombstones);
             self.set_statement(ObjectStatement { defeats: tombstones, ..ObjectStatement::default() }, links);
-            return Decision { effective: local, conflicts: Vec::new(), fallback: None, due: None };
+            return Decision { effective: local, ..Decision::default() };
         }
 
         let known = self.known_copies(inputs);
@@ -208,7 +211,8 @@ impl SharedObject {
             kept_client_rules: kept.client_rules,
         };
         self.set_statement(statement, links);
-        Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, due }
+        let failovers = effective.as_ref().map(|own| foreign_failovers(own, &copies, links)).unwrap_or_default();
+        Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, failovers, due }
     }
 
     /// Merges the tombstones of all reports. Only the leader adds those from its last decision, because a follower's
@@ -482,6 +486,22 @@ fn applied_content(
         None if is_own => effective_content(copy, None, local),
         None => effective_content(copy, Some(site), local),
     }
+}
+
+/// Returns [`Decision::failovers`], given the content that applies here. A server that follows the newest copy counts
+/// as having it, because that copy is in the same report as any pin that its site has made or ended since.
+fn foreign_failovers(effective: &Content, copies: &Copies, links: &LinkState) -> SortedMap<SiteName, FailoverPolicy> {
+    let mut failovers = SortedMap::new();
+    let Resource::TrafficPolicy(own) = &effective.object.resource else { return failovers };
+    for site in links.precedence.read.iter().chain(links.unread.iter().flatten()) {
+        if let Some((_, copy)) = links.precedence.winner_at(site, copies)
+            && let Resource::TrafficPolicy(theirs) = &copy.content.object.resource
+            && (theirs.failover.tiers != own.failover.tiers || theirs.failover.failback != own.failover.failback)
+        {
+            failovers.insert(site.clone(), theirs.failover.clone());
+        }
+    }
+    failovers
 }
 
 /// Returns the values that this site's statement must keep, because no copy has them.

@@ -3,6 +3,7 @@
 mod added_fields;
 mod drains;
 mod edits;
+mod failovers;
 mod selection;
 
 use std::collections::BTreeMap;
@@ -88,6 +89,9 @@ impl Server {
         let mut changes = EngineChanges::default();
         self.config.resolve_with(self.links.clone(), &self.engine, Timestamp(self.clock), &mut changes);
         self.engine.adopt_releases(changes.releases);
+        if let Some(failovers) = changes.failovers {
+            self.engine.set_foreign_failovers(failovers);
+        }
         self.step(&changes.observations);
     }
 

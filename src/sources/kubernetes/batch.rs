@@ -17,7 +17,8 @@ use super::Progress;
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct KubernetesBatch {
-    /// The changes, sorted by key. The first batch has all objects, and the deletions of recovered objects.
+    /// The changes, sorted by key. The first batch has all objects, and the deletions of recovered objects. A
+    /// TrafficPolicy that was edited several times has one change for each generation, oldest first.
     pub observations: Vec<Observation>,
     /// The new state of the fields that mcdns writes, such as statuses, for each changed object in the host. Sorted by
     /// key.

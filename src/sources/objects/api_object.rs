@@ -9,7 +9,7 @@ use mcdns_model::{
     Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored, Scope,
     check::{Diagnostic, Reason, Retained, Severity, shorten},
     discovery::PUBLISH_LABEL,
-    traffic::ReportedPool,
+    traffic::{LastValidSpec, Policy, ReportedPool},
 };
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
@@ -81,11 +81,13 @@ pub(crate) fn parse_object(
     if !is_terminating(resource, &meta) {
         let created = parser::time(meta.creation_timestamp.as_ref(), "metadata.creationTimestamp", &mut warnings);
         let mut object_generation = meta.generation;
+        let mut invalid_generation = None;
         let fact = resource.parse(&key, &meta, Node(text), annotation_prefix, &mut warnings).unwrap_or_else(|error| {
             let mut refusal = Diagnostic::from(error).with_subject(&key);
             let last_valid = resource.is_traffic().then(|| last_valid(text, resource, &key, &meta)).flatten();
             if let Some((_, generation)) = &last_valid {
                 object_generation = *generation;
+                invalid_generation = meta.generation;
                 refusal.note_retained(Retained::LastValidVersion);
             } else {
                 is_invalid = true;
@@ -101,7 +103,9 @@ pub(crate) fn parse_object(
             Some(Resource::TrafficPolicy(policy))
                 if let Some((Resource::TrafficPolicy(valid), generation)) = last_valid(text, resource, &key, &meta) =>
             {
-                Some(Resource::TrafficPolicy(policy.with_last_valid(valid, generation).into()))
+                let in_status = LastValidSpec { policy: valid, generation, invalid_generation };
+                let policy = Policy { last_valid: Some(in_status), ..Arc::unwrap_or_clone(policy) };
+                Some(Resource::TrafficPolicy(policy.into()))
             }
             other => other,
         };
@@ -164,8 +168,7 @@ fn misspelt_publish_label(kind: ResourceKind, meta: &wire::Meta<'_>) -> Option<F
     Some(error.help(format!("did you mean `{PUBLISH_LABEL}=true`?")))
 }
 
-/// Parses the last valid spec, which the leader saves in the status, and returns it with its generation. Replicas fall
-/// back to this spec rather than to the last that they saw themselves, so that they all agree.
+/// Parses the last valid spec, which the leader saves in the status, and returns it with its generation.
 fn last_valid(
     text: &str,
     resource: &ResourceType,

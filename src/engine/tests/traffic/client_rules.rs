@@ -26,7 +26,7 @@ use crate::federation::{Federation, base_objects, cluster_at, gone, service_alon
 const DUAL: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2; c eu/eu1: 10.0.0.3, fd::3";
 
 /// Rules from `stay a b | leave c`, named `r0`, `r1` and so on.
-fn rules(text: &str) -> ClientRules {
+pub(super) fn rules(text: &str) -> ClientRules {
     let rule = |(index, text): (usize, &str)| {
         let mut words = text.split_whitespace();
         let when_down = if words.next() == Some("stay") { WhenDown::Stay } else { WhenDown::Leave };

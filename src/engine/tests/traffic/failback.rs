@@ -3,19 +3,29 @@
 use std::time::Duration;
 
 use mcdns_answer::clients::ClientMap;
-use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, WorkloadState};
+use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, SiteContacts, WorkloadState};
 use mcdns_model::{
     NamespacedName, ObjectKey, Observation, RecordKind, Resource, ResourceKind, Timestamp,
-    check::Reason,
+    check::{Diagnostic, Reason},
     traffic::{
         AddressVerdict, Drain, Failback, FailoverPolicy, Policy,
-        failback::{PinEffect, PinRequest, PinStatus},
+        failback::{FailbackReport, Pin, PinEffect, PinRequest, PinStatus},
     },
 };
 use rstest::rstest;
 
-use super::{THREE, checked, federation, file_policy, host_policy, in_host, level, nginx, record, tiers, with_policy};
+use super::{
+    THREE, checked, client_rules::rules, federation, file_policy, host_policy, in_host, level, nginx, record, tiers,
+    with_policy,
+};
 use crate::federation::{Federation, SYSTEM, base_objects, gone, service_alone, slice};
+
+/// The name of a linked server.
+const OTHER: &str = "other";
+
+fn automatic(text: &str) -> Policy {
+    Policy { failover: tiers(text), ..checked() }
+}
 
 fn manual(text: &str) -> Policy {
     Policy { failover: FailoverPolicy { failback: Failback::Manual, ..tiers(text) }, ..checked() }
@@ -32,6 +42,34 @@ fn pinned(clusters: &str, failing: &[&str]) -> Federation {
     federation.wait_until(30);
     federation.fail(&[]);
     federation
+}
+
+fn contacts() -> SiteContacts {
+    let servers = [(OTHER.into(), ["bind".to_owned()].into())].into();
+    SiteContacts { own: "own".into(), servers, ..SiteContacts::default() }
+}
+
+/// The leader of a site that is linked to [`OTHER`].
+fn linked(policy: Policy) -> Federation {
+    let mut leader = federation(THREE, vec![host_policy("web", policy)]);
+    leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
+    leader.engine.set_site_contacts(contacts());
+    leader.differ(None);
+    leader.fail(&[]);
+    leader
+}
+
+fn pin_by_person() -> Pin {
+    let request = PinRequest { time: Timestamp(0), cluster: "b".into() };
+    Pin {
+        created: request.time,
+        id: request.id(),
+        is_ended: false,
+        by_person: true,
+        since: request.time,
+        pools: [request.cluster].into(),
+        tier: 1,
+    }
 }
 
 impl Federation {
@@ -54,6 +92,29 @@ impl Federation {
         let mut policy = manual(text);
         policy.failover.resume = self.pins().into_iter().map(|entry| entry.pin.id).collect();
         self.load(vec![file_policy(policy)]);
+    }
+
+    /// Sets the pin in the report of the other site.
+    fn receive(&mut self, pin: Option<Pin>) {
+        let report = FailbackReport { pin, ..FailbackReport::default() };
+        self.engine.set_failback_report(OTHER.into(), &record(), Some(report.into()));
+        self.load(Vec::new());
+    }
+
+    /// Sets the policy in force at the other site; `None` if it is the same as here.
+    fn differ(&mut self, policy: Option<Policy>) {
+        let entry = |policy: Policy| (NamespacedName::new("test", "web"), [(OTHER.into(), policy.failover)].into());
+        self.engine.set_foreign_failovers(policy.into_iter().map(entry).collect());
+        self.load(Vec::new());
+    }
+
+    fn finding(&self, reason: Reason) -> Option<Diagnostic> {
+        self.engine.inspect().problems().into_iter().find(|one| one.reason == reason)
+    }
+
+    fn condition(&self, kind: &str) -> Option<String> {
+        let report = self.engine.inspect().report_policy(&NamespacedName::new("test", "web")).expect("a policy");
+        report.conditions.into_iter().find(|one| one.condition_type == kind).map(|one| one.message)
     }
 
     fn policy_status(&self) -> Observation {
@@ -278,4 +339,76 @@ fn an_uncordon_during_a_delay_publishes_no_primary_before_the_next_status() {
     leader.load(vec![leader.policy_status()]);
     leader.engine.request_cordon(&"a".into(), false, leader.now);
     assert_eq!((leader.answers(""), leader.content("")), ("b=2".into(), "A 2".into()));
+}
+
+/// A site with an automatic policy, which has received a person's pin from a site with a manual one.
+fn pinned_elsewhere(policy: Policy) -> Federation {
+    let mut site = linked(policy);
+    site.differ(Some(manual("a | b")));
+    site.receive(Some(pin_by_person()));
+    site
+}
+
+#[test]
+fn a_persons_pin_holds_at_an_automatic_site_until_no_site_is_manual() {
+    let mut site = pinned_elsewhere(automatic("a | b"));
+    assert_eq!((site.answers(""), site.content("")), ("b=2".into(), "A 2".into()));
+    assert_eq!((site.pins()[0].effect, &site.pins()[0].next_pools), (PinEffect::Active, &["a".into()].into()));
+    assert_eq!(site.reasons(), [Reason::FailbackWaiting]);
+
+    site.engine.set_site_contacts(SiteContacts { has_unread_server: true, ..contacts() });
+    site.differ(None);
+    assert_eq!(site.content(""), "A 2", "an incomplete report may lack the manual copy");
+    site.engine.set_site_contacts(contacts());
+    site.load(Vec::new());
+    assert_eq!((site.content(""), site.pins()[0].effect), ("A 1".into(), PinEffect::Ended));
+}
+
+#[test]
+fn an_automatic_site_can_end_a_persons_pin() {
+    let mut site = pinned_elsewhere(automatic("a | b"));
+    let mut policy = automatic("a | b");
+    policy.failover.resume.insert(pin_by_person().id);
+    site.load(vec![host_policy("web", policy)]);
+    assert_eq!((site.content(""), site.pins()[0].effect), ("A 1".into(), PinEffect::Ended));
+}
+
+#[test]
+fn a_persons_pin_applies_within_the_client_rules_of_an_automatic_site() {
+    let site = pinned_elsewhere(Policy { client_rules: rules("leave a | leave a c"), ..automatic("a | b") });
+    let status = site.engine.inspect().policy_health(&NamespacedName::new("test", "web")).expect("a policy");
+    let pools = status.records[0].view.rules.values().map(|rule| Vec::from_iter(rule.active_pools.clone()).join(" "));
+    assert_eq!(pools.collect::<Vec<_>>(), ["", "c"]);
+}
+
+#[test]
+fn a_void_pin_names_the_site_that_has_other_tiers() {
+    let mut site = linked(manual("b | a"));
+    site.differ(Some(manual("a | b")));
+    assert_eq!(site.condition("TiersDiffer"), None, "there is no pin");
+    site.receive(Some(pin_by_person()));
+    assert_eq!(site.condition("TiersDiffer").as_deref(), Some("site other has other tiers"));
+    let help = site.finding(Reason::PinVoid).expect("a void pin").finding.help.expect("help");
+    assert!(help.starts_with("site other has other tiers") && help.contains("and only then run"), "{help}");
+    site.differ(Some(automatic("b | a")));
+    assert_eq!(site.condition("TiersDiffer"), None);
+}
+
+#[test]
+fn the_sites_and_publishers_without_a_pin_are_named_until_they_report_it() {
+    let mut policy = manual("a | b");
+    policy.failover.pin = Some(PinRequest { time: Timestamp(0), cluster: "b".into() });
+    let mut site = linked(policy);
+    let of_publisher = |site: &Federation, zone: &str| {
+        site.engine.inspect().pins_unconfirmed_by_publisher(&OTHER.into(), &zone.parse().expect("a zone")).len()
+    };
+    site.receive(Some(Pin { created: Timestamp(-1), id: "a00000".into(), is_ended: true, ..pin_by_person() }));
+    let missing = "is not confirmed by site other (publisher bind)";
+    assert_eq!(site.condition("PinUnconfirmed"), Some(format!("the pin {missing}")));
+    assert!(site.finding(Reason::PinUnconfirmed).expect("a warning").message.ends_with(missing));
+    assert_eq!((of_publisher(&site, "example.com"), of_publisher(&site, "example.org")), (1, 0));
+
+    site.receive(Some(pin_by_person()));
+    assert_eq!((site.condition("PinUnconfirmed"), of_publisher(&site, "example.com")), (None, 0));
+    assert_eq!(site.reasons(), [Reason::FailbackWaiting]);
 }

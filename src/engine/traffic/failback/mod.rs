@@ -12,10 +12,13 @@ mod review;
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_model::{
-    ClusterName, RecordId, Timestamp,
+    ClusterName, NamespacedName, RecordId, Timestamp,
     collections::{SortedMap, SortedSet},
     site::SiteName,
-    traffic::failback::{FailbackReport, Pin, PinState, PinStatus},
+    traffic::{
+        Failback, FailoverPolicy,
+        failback::{FailbackReport, Pin, PinState, PinStatus},
+    },
 };
 
 pub(crate) use self::{record::RecordFailback, review::is_known_pool};
@@ -44,9 +47,17 @@ pub struct SiteContacts {
     pub is_running: bool,
     /// The other servers whose leaders have recently confirmed their reports.
     pub in_contact: BTreeSet<SiteName>,
+    /// All other servers, each with the names of its publishers.
+    pub servers: SortedMap<SiteName, BTreeSet<String>>,
+    /// Whether the report of another server is missing or incomplete.
+    pub has_unread_server: bool,
     /// The other servers that run an older release, each with its `Policy::SCHEMA`.
     pub outdated: SortedMap<SiteName, Option<u32>>,
 }
+
+/// For each policy, the linked servers at which other tiers or another `failback` are in force, as last reported, each
+/// with its `spec.failover`.
+pub type ForeignFailovers = SortedMap<NamespacedName, SortedMap<SiteName, FailoverPolicy>>;
 
 /// The state of all workloads whose policies delay failbacks, or that have had a pin.
 #[derive(Debug, Default)]
@@ -55,6 +66,8 @@ pub(crate) struct Failbacks {
     /// When the role last changed.
     role_since: Option<Timestamp>,
     sites: SiteContacts,
+    /// `None` until the copies of the policies in the reports have been read.
+    foreign_failovers: Option<ForeignFailovers>,
     /// The reports of all servers about each workload, including the report of this site.
     reports: SortedMap<RecordId, SortedMap<SiteName, Arc<FailbackReport>>>,
     workloads: SortedMap<RecordId, WorkloadFailback>,
@@ -77,6 +90,9 @@ pub(crate) struct WorkloadFailback {
     pub(crate) unpinned_records: BTreeSet<RecordId>,
     /// Its pools after the first tier; `None` if it has no pool at all.
     pub(crate) standbys: Option<BTreeSet<ClusterName>>,
+    /// The other servers whose last report lacks this site's pin, each with the names of its publishers. Servers that
+    /// dispute the pin are left out.
+    pub(crate) unconfirmed_by: SortedMap<SiteName, BTreeSet<String>>,
     /// This site's report about the workload.
     report: Option<Arc<FailbackReport>>,
 }
@@ -86,7 +102,7 @@ impl Failbacks {
         self.workloads.get(workload)
     }
 
-    /// Returns the pin of a record's workload, unless it has ended.
+    /// Returns the pin that applies to a record's workload.
     pub(crate) fn pin_in_force(&self, record: &RecordId) -> Option<&Pin> {
         self.of(&record.without_host())?.pins.in_force()
     }
@@ -112,6 +128,37 @@ impl Failbacks {
     /// Returns the reports about a workload from the sites that are in contact.
     pub(crate) fn current_reports(&self, workload: &RecordId) -> impl Iterator<Item = (&SiteName, &FailbackReport)> {
         self.foreign_reports(workload).filter(|(site, _)| self.sites.in_contact.contains(*site))
+    }
+
+    /// Returns a policy's entries of [`ForeignFailovers`].
+    pub(crate) fn foreign_failovers(
+        &self,
+        policy: &NamespacedName,
+    ) -> impl Iterator<Item = (&SiteName, &FailoverPolicy)> + use<'_> {
+        self.foreign_failovers.as_ref().and_then(|all| all.get(policy)).into_iter().flatten()
+    }
+
+    /// Whether a policy that is automatic here has `failback: Manual` at a linked server, as last reported.
+    pub(super) fn is_manual_elsewhere(&self, policy: &NamespacedName) -> bool {
+        self.foreign_failovers(policy).any(|(_, failover)| failover.failback == Failback::Manual)
+    }
+
+    /// Whether the policies in force at some linked server are unknown.
+    fn has_unread_policies(&self) -> bool {
+        self.sites.has_unread_server || self.foreign_failovers.is_none() && !self.sites.servers.is_empty()
+    }
+
+    /// See [`WorkloadFailback::unconfirmed_by`].
+    fn servers_without(&self, workload: &RecordId, pin: &Pin) -> SortedMap<SiteName, BTreeSet<String>> {
+        let mut servers = self.sites.servers.clone();
+        for (site, report) in self.foreign_reports(workload) {
+            let has_pin = report.pin.as_ref().is_some_and(|theirs| theirs.id == pin.id || theirs > pin);
+            let disputes = report.refused.as_ref() == Some(&pin.id) && self.sites.in_contact.contains(site);
+            if has_pin || disputes {
+                servers.remove(site);
+            }
+        }
+        servers
     }
 
     fn own_report(&self, workload: &RecordId) -> Option<&FailbackReport> {
@@ -203,6 +250,17 @@ impl Traffic {
             self.review_policies_with_added_fields();
         }
         self.failbacks.sites = sites;
+        self.failbacks.outdate_all()
+    }
+
+    pub(crate) fn set_foreign_failovers(&mut self, failovers: ForeignFailovers) -> bool {
+        if self.failbacks.foreign_failovers.as_ref() == Some(&failovers) {
+            return false;
+        }
+        let before = self.failbacks.foreign_failovers.take().unwrap_or_default();
+        let names = before.keys().chain(failovers.keys());
+        self.changes.policies.extend(names.filter(|name| before.get(*name) != failovers.get(*name)).cloned());
+        self.failbacks.foreign_failovers = Some(failovers);
         self.failbacks.outdate_all()
     }
 

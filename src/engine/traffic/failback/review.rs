@@ -8,7 +8,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, Object, RecordId, Resource, ResourceKind, Timestamp,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{
-        Failback, FailoverPolicy, Policy,
+        FailoverPolicy, Policy,
         failback::{FailbackReport, Failover, Pin, PinEffect, PinInputs, PinRole, PinState, PinStatus},
     },
 };
@@ -58,9 +58,11 @@ impl Traffic {
         let copies = governing.map(|(object, _)| failover_of_copies(object)).unwrap_or_default();
         let requests = copies.iter().filter_map(|copy| copy.pin.as_ref()).filter(|pin| is_known(&pin.cluster));
         let failover = records.failover();
+        let is_manual_elsewhere = name.is_some_and(|name| failbacks.is_manual_elsewhere(name));
         let inputs = PinInputs {
             workload,
             policy,
+            may_be_manual_elsewhere: !is_file && (is_manual_elsewhere || failbacks.has_unread_policies()),
             resumed: &copies.iter().flat_map(|copy| &copy.resume).cloned().collect_btree(),
             // A target of kind Service also stands for a record object, which usually does not exist.
             requested: if records.0.is_empty() { None } else { requests.max() },
@@ -91,16 +93,19 @@ impl Traffic {
             _ => Some(records.report(&pins)),
         };
         let report = report.filter(|report| *report != FailbackReport::default()).map(Arc::new);
-        let statuses = policy.map(|policy| records.statuses(workload, policy, &pins, &tier_of)).unwrap_or_default();
-        let is_automatic = policy.is_some_and(|policy| policy.failover.failback == Failback::Automatic);
-        let pin = if is_automatic { None } else { pins.in_force() };
+        let statuses = if policy.is_some() { records.statuses(workload, &pins, &tier_of) } else { Vec::new() };
+        let pin = pins.in_force();
+        let unconfirmed_by = match pin {
+            Some(pin) if !is_file => failbacks.servers_without(workload, pin),
+            _ => SortedMap::new(),
+        };
         let pinned_tier = pin.map_or(0, tier_of);
         let lacks_pinned_pool = tiers.values().max().is_some_and(|last| *last < pinned_tier)
             && pin.is_some_and(|pin| pin.pools.iter().any(is_known));
         let unpinned_records = if lacks_pinned_pool { BTreeSet::new() } else { records.ending_before(pinned_tier) };
         let later = tiers.iter().filter(|(_, tier)| **tier > 0).map(|(pool, _)| pool.clone());
         let standbys = (!tiers.is_empty()).then(|| later.collect_btree());
-        Some(WorkloadFailback { pins, statuses, lacks_pinned_pool, unpinned_records, standbys, report })
+        Some(WorkloadFailback { pins, statuses, lacks_pinned_pool, unpinned_records, standbys, unconfirmed_by, report })
     }
 
     /// Stores the state of a workload, and notes what that changes. Returns whether its answers may differ.
@@ -116,7 +121,11 @@ impl Traffic {
         if before.report != after.report {
             self.changes.failbacks.insert(workload.clone());
         }
-        if before.statuses != after.statuses || before.pins.due != after.pins.due || before.standbys != after.standbys {
+        if before.statuses != after.statuses
+            || before.pins.due != after.pins.due
+            || before.standbys != after.standbys
+            || before.unconfirmed_by != after.unconfirmed_by
+        {
             self.changes.policies.extend(self.policies.of(workload).next().cloned());
         }
         let affects_records =
@@ -176,13 +185,7 @@ impl Records<'_> {
         FailbackReport { records, pin: pins.to_share().cloned(), refused, served: pins.served }
     }
 
-    fn statuses(
-        &self,
-        workload: &RecordId,
-        policy: &Policy,
-        pins: &PinState,
-        tier_of: &dyn Fn(&Pin) -> usize,
-    ) -> Vec<PinStatus> {
+    fn statuses(&self, workload: &RecordId, pins: &PinState, tier_of: &dyn Fn(&Pin) -> usize) -> Vec<PinStatus> {
         let status = |pin: &Pin, effect| {
             let waiting = self.iter().filter(|record| record.has_pool_before(tier_of(pin)));
             let next_pools = waiting.flat_map(|record| record.next_pools.iter().cloned()).collect_btree();
@@ -192,7 +195,7 @@ impl Records<'_> {
         let own = pins.to_share().map(|pin| {
             if pin.is_ended {
                 status(pin, PinEffect::Ended)
-            } else if policy.failover.failback == Failback::Manual && tier_of(pin) > 0 {
+            } else if pins.scope.covers(pin) && tier_of(pin) > 0 {
                 status(pin, PinEffect::Active)
             } else {
                 status(pin, PinEffect::Void)

@@ -17,5 +17,5 @@ mod pin;
 mod report;
 
 pub use delay::{DelayInputs, Delays, LeaderDelays, SharedTiers, TierHealth};
-pub use pin::{Failover, Pin, PinId, PinInputs, PinRequest, PinRole, PinState, ServedSince};
-pub use report::{FailbackReport, FamilyReport, PinEffect, PinStatus, RecordReport};
+pub use pin::{Failover, Pin, PinId, PinInputs, PinRequest, PinRole, PinScope, PinState, ServedSince};
+pub use report::{FailbackReport, FamilyReport, PIN_UNCONFIRMED, PinEffect, PinStatus, RecordReport, TIERS_DIFFER};

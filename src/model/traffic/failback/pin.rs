@@ -79,6 +79,18 @@ pub enum PinRole {
     Starting,
 }
 
+/// The pins that hold under a workload's policy.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum PinScope {
+    /// The policy has `failback: Manual`, or is missing.
+    #[default]
+    All,
+    /// The failback is automatic here, but may be manual at a linked server.
+    ByPerson,
+    /// The failback is automatic at every server.
+    Nothing,
+}
+
 /// A later tier that serves in place of the first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failover {
@@ -102,6 +114,8 @@ pub struct ServedSince {
 /// What one server remembers about the pins of a workload.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PinState {
+    /// The pins that hold.
+    pub scope: PinScope,
     /// The newest pin that this site has taken, which may have ended.
     pub taken: Option<Pin>,
     /// A new pin of the leader. It applies once it is read back from the status or the report, so that no replica has a
@@ -130,6 +144,8 @@ pub struct PinInputs<'a> {
     pub workload: &'a RecordId,
     /// The policy that governs it.
     pub policy: Option<&'a Policy>,
+    /// Whether the policy in force at a linked server has `failback: Manual`, as last reported, or has not been read.
+    pub may_be_manual_elsewhere: bool,
     /// The IDs in `resume`, both of the policy's copy that is in force and of this site's own copy.
     pub resumed: &'a BTreeSet<PinId>,
     /// The newest `pin` in these two copies.
@@ -184,6 +200,17 @@ impl Pin {
     }
 }
 
+impl PinScope {
+    /// Whether a pin holds, unless it has ended.
+    pub fn covers(self, pin: &Pin) -> bool {
+        match self {
+            Self::All => true,
+            Self::ByPerson => pin.by_person,
+            Self::Nothing => false,
+        }
+    }
+}
+
 impl Failover {
     /// Returns the failover with the later tier. If both have the same tier, their pools are combined.
     #[must_use]
@@ -198,9 +225,9 @@ impl Failover {
 }
 
 impl PinState {
-    /// Returns the pin that applies if the policy has `failback: Manual`, or is missing.
+    /// Returns the pin that applies.
     pub fn in_force(&self) -> Option<&Pin> {
-        self.awaited.as_ref().or(self.taken.as_ref()).filter(|pin| !pin.is_ended)
+        self.awaited.as_ref().or(self.taken.as_ref()).filter(|pin| !pin.is_ended && self.scope.covers(pin))
     }
 
     /// Returns the pin that the leader writes to the status and the report.
@@ -223,7 +250,7 @@ impl PinInputs<'_> {
         let taken = before.taken.as_ref().max(self.stored).cloned();
         let Some(policy) = self.policy else { return self.without_policy(before, taken) };
         let is_manual = policy.failover.failback == Failback::Manual;
-        let mut state = PinState { taken, ..PinState::default() };
+        let mut state = PinState { scope: self.scope(policy), taken, ..PinState::default() };
         if self.decides() {
             state.proposed.clone_from(&before.proposed);
         }
@@ -231,16 +258,22 @@ impl PinInputs<'_> {
             state.served = self.served(before.served);
             state.taken = state.taken.max(self.requested_pin(policy));
         }
-        self.end_pins(&mut state, is_manual);
-        if is_manual {
-            self.consider_foreign_pin(&mut state);
-        }
+        self.end_pins(&mut state);
+        self.consider_foreign_pin(&mut state);
         state.proposed.take_if(|proposed| Some(&*proposed) <= state.taken.as_ref());
         if is_manual && self.role != PinRole::Starting {
             self.pin_long_failover(&mut state, before.unpinned, policy);
         }
         state.due = state.due.max(state.proposed.as_ref().map(|pin| pin.created));
         state
+    }
+
+    fn scope(&self, policy: &Policy) -> PinScope {
+        match policy.failover.failback {
+            Failback::Manual => PinScope::All,
+            Failback::Automatic if self.may_be_manual_elsewhere => PinScope::ByPerson,
+            Failback::Automatic => PinScope::Nothing,
+        }
     }
 
     fn decides(&self) -> bool {
@@ -287,12 +320,11 @@ impl PinInputs<'_> {
         Some(ServedSince { tier, since })
     }
 
-    /// A pin ends when `resume` names it, when another site says so, or when the leader's policy is not `Manual`. A
+    /// A pin ends when `resume` names it, when another site says so, or when it leaves the leader's scope. A
     /// follower may have read the pin before the policy, so it only stops applying the pin.
-    fn end_pins(&self, state: &mut PinState, is_manual: bool) {
-        let ends_all = !is_manual && self.decides();
+    fn end_pins(&self, state: &mut PinState) {
         let own = state.taken.iter().chain(&state.proposed);
-        let own = own.filter(|pin| ends_all || self.resumed.contains(&pin.id));
+        let own = own.filter(|pin| self.decides() && !state.scope.covers(pin) || self.resumed.contains(&pin.id));
         let foreign = self.foreign.filter(|pin| pin.is_ended || self.resumed.contains(&pin.id));
         let ended = own.chain(foreign).max().cloned().map(Pin::ended);
         state.taken = state.taken.take().max(ended);
@@ -302,6 +334,9 @@ impl PinInputs<'_> {
     /// created. In that case one of the two sites was cut off, and neither can know which. A person can.
     fn consider_foreign_pin(&self, state: &mut PinState) {
         let Some(pin) = self.foreign.filter(|pin| Some(*pin) > state.taken.as_ref()) else { return };
+        if !state.scope.covers(pin) {
+            return;
+        }
         let tier = (self.tier_of)(pin);
         let mut served = state.served.into_iter().chain(self.served_by_site);
         if !pin.by_person

@@ -9,6 +9,11 @@ use serde::{Deserialize, Serialize};
 use super::{Pin, PinId, ServedSince};
 use crate::{ClusterName, RecordId, Timestamp, collections::SortedMap};
 
+/// The type of the condition that a pinned policy has while a linked server has other tiers.
+pub const TIERS_DIFFER: &str = "TiersDiffer";
+/// The type of the condition that a pinned policy has while the last report of a linked server lacks the pin.
+pub const PIN_UNCONFIRMED: &str = "PinUnconfirmed";
+
 /// What a linked site reports about a workload whose policy delays failbacks. It names pools instead of tiers, because
 /// the sites may have different copies of the policy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,8 +3,9 @@
 use mcdns_model::{
     ClusterFact, LabelOperator, LabelRequirement, LabelSelector, LoadBalancerItem, NamespacedName, RecordKind,
     ServiceRecordFact,
-    site::{Link, SiteOptions},
-    traffic::{ClientRule, ExternalTarget, Policy, Tier, Weights},
+    report::SiteReport,
+    site::{self, Link, SiteHeader, SiteOptions, StatementKey, Statements},
+    traffic::{ClientRule, ExternalTarget, LastValidSpec, Policy, Tier, Weights},
 };
 
 use super::*;
@@ -61,6 +62,25 @@ fn policy_key() -> ObjectKey {
     ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web")
 }
 
+fn observed(uid: &str, generation: i64, policy: Policy) -> Observation {
+    let object = Object::new(Resource::TrafficPolicy(policy.into()));
+    let object = Object { uid: Some(uid.into()), object_generation: Some(generation), ..object };
+    Observation { key: policy_key(), object: Some(object.into()) }
+}
+
+/// An edit whose status still has generation 1, `tier:ohio`.
+fn edit_with_old_status(generation: i64, words: &str) -> Observation {
+    observed("first", generation, policy(words).with_last_valid(policy("tier:ohio").into(), Some(1)))
+}
+
+/// The two kinds of refused edits, each with generation 3 and that status, and the number of their findings here.
+fn refused_edits() -> [(Observation, usize); 2] {
+    let in_status =
+        LastValidSpec { policy: policy("tier:ohio").into(), generation: Some(1), invalid_generation: Some(3) };
+    let invalid = observed("first", 1, Policy { last_valid: Some(in_status), ..policy("tier:ohio") });
+    [(edit_with_old_status(3, "tier:tokio"), 1), (invalid, 0)]
+}
+
 /// A server whose site is linked.
 struct Replica {
     sites: Sites,
@@ -110,7 +130,11 @@ impl Replica {
     }
 
     fn observe(&mut self, observation: Observation) {
-        let (mut local, now) = (vec![observation], Timestamp(1000));
+        self.step(vec![observation]);
+    }
+
+    fn step(&mut self, mut local: Vec<Observation>) {
+        let now = Timestamp(1000);
         assert!((0..4).any(|_| {
             let changes = self.sites.resolve(&self.engine, take(&mut local), now);
             let update = self.engine.load(&changes.observations, None);
@@ -127,9 +151,17 @@ impl Replica {
     }
 
     fn apply(&mut self, uid: &str, generation: i64, policy: Policy) {
-        let object = Object::new(Resource::TrafficPolicy(policy.into()));
-        let object = Object { uid: Some(uid.into()), object_generation: Some(generation), ..object };
-        self.observe(Observation { key: policy_key(), object: Some(object.into()) });
+        self.observe(observed(uid, generation, policy));
+    }
+
+    fn read_report_of(&mut self, leader: &Self) {
+        let statement = site::Statement::Config(leader.statement().expect("a copy"));
+        let mut statements = Statements::new();
+        statements.insert(StatementKey::Config(Key::Object(policy_key())), Arc::new(statement));
+        let site = Some(SiteHeader { is_complete: true, ..SiteHeader::default() });
+        let report = SiteReport { site, statements: vec![Arc::new(statements)], ..SiteReport::default() };
+        self.sites.set_own_report(Arc::new(report));
+        self.step(Vec::new());
     }
 
     fn statement(&self) -> Option<Statement> {
@@ -319,4 +351,64 @@ fn a_replica_accepts_what_the_leader_has_accepted() {
     let mut replica = Replica::with("tier:ohio");
     replica.apply("first", 3, policy("tier:paris").with_last_valid(policy("tier:paris").into(), Some(3)));
     replica.assert_in_force("tier:paris", 0);
+}
+
+#[test]
+fn an_accepted_edit_stays_in_force_although_the_status_lags() {
+    for is_one_batch in [false, true] {
+        for (refused, findings) in refused_edits() {
+            let mut replica = Replica::with("tier:ohio");
+            let edits = [edit_with_old_status(2, "tier:tokyo"), refused.clone()];
+            for batch in edits.chunks(if is_one_batch { 2 } else { 1 }) {
+                replica.step(batch.to_vec());
+            }
+            replica.assert_in_force("tier:tokyo", findings);
+            replica.observe(refused);
+            replica.assert_in_force("tier:tokyo", findings);
+            // The leader writes this generation to the status.
+            let in_force = replica.engine.facts().policy_object(&policy_key().namespaced_name()).expect("a policy");
+            assert_eq!(in_force.object_generation, Some(2));
+        }
+    }
+}
+
+#[test]
+fn a_new_replica_takes_an_accepted_edit_from_the_report_before_or_after_the_policy() {
+    let mut leader = Replica::with("tier:ohio");
+    leader.observe(edit_with_old_status(2, "tier:tokyo"));
+    for is_report_late in [false, true] {
+        for (refused, findings) in refused_edits() {
+            let mut replica = Replica::starting();
+            replica.sync();
+            if is_report_late {
+                replica.observe(refused);
+                replica.assert_in_force("tier:ohio", findings);
+                replica.read_report_of(&leader);
+            } else {
+                replica.read_report_of(&leader);
+                replica.observe(refused);
+            }
+            replica.assert_in_force("tier:tokyo", findings);
+        }
+    }
+}
+
+#[test]
+fn a_version_that_a_restore_has_undone_does_not_stay_in_force() {
+    for (refused, findings) in refused_edits() {
+        let mut replica = Replica::with("tier:ohio");
+        replica.apply("first", 5, policy("tier:tokyo"));
+        replica.observe(refused);
+        replica.assert_in_force("tier:ohio", findings);
+    }
+}
+
+#[test]
+fn a_command_refuses_an_edit_that_its_engine_has_already_loaded() {
+    let mut command = Replica::starting();
+    command.sync();
+    let typo = edit_with_old_status(2, "tier:ohoi");
+    command.engine.load(std::slice::from_ref(&typo), None);
+    command.observe(typo);
+    command.assert_in_force("tier:ohio", 1);
 }

@@ -313,6 +313,21 @@ fn an_invalid_spec_falls_back_to_the_last_valid_spec_in_the_status() {
 }
 
 #[test]
+fn a_policy_from_the_status_has_the_generation_of_the_invalid_spec() {
+    let row = RESOURCES.iter().find(|row| row.kind_name() == "TrafficPolicy").expect("a row");
+    let valid = json!({"targetRefs": [{"kind": "Service", "name": "web"}]});
+    for (spec, expected) in [(&valid, None), (&json!({"targetRefs": 1}), Some(3))] {
+        let object = json!({"metadata": {"name": "web", "namespace": "shop", "generation": 3}, "spec": spec,
+            "status": {"lastValid": {"generation": 1, "spec": valid}}});
+        let (observations, _) = crate::internal::read_listed(&object.to_string(), row).expect("an object");
+        let resource = &observations[0].object.as_ref().expect("a policy").resource;
+        let mcdns_model::Resource::TrafficPolicy(policy) = resource else { panic!("{resource:?}") };
+        let in_status = policy.last_valid.as_ref().expect("a status");
+        assert_eq!((in_status.generation, in_status.invalid_generation), (Some(1), expected));
+    }
+}
+
+#[test]
 fn a_drain_has_a_status_only_in_the_host_and_once_it_has_started() {
     let (spec, time) = (json!({"cluster": "a", "ofNewerRelease": 1}), |ms| format!("1970-01-01T00:00:00.00{ms}Z"));
     let status = json!({"phase": "LoweringTTL", "cluster": "a", "observedGeneration": 2, "percent": 0,
