@@ -23,7 +23,7 @@ use mcdns_sites::{
 };
 use tokio::sync::watch;
 
-use super::world::{AGENT, SITES, Values, World, cluster_key, epoch, role};
+use super::world::{AGENT, Host, SITES, Values, World, cluster_key, epoch, role};
 use crate::{
     site::{Desired, Server, apex, decode, discovery, event, manager, published_zone, setup},
     views,
@@ -255,19 +255,12 @@ impl Process {
     pub(super) fn write_host(&mut self, world: &mut World) {
         let host = &mut world.hosts[self.site];
         self.server.write_holds(&mut host.holds);
-        let engine = self.server.state.engine();
         let sites = self.server.state.sites();
         for (key, _, stamp) in sites.config.due_stamps() {
             host.objects.entry(key.clone()).and_modify(|object| *object = object.with_stamp(stamp.clone()).into());
         }
-        let policies = host.objects.keys().filter(|key| key.kind == ResourceKind::TrafficPolicy);
-        for policy in policies.cloned().collect::<Vec<_>>() {
-            let in_force = engine.facts().policy_object(&policy.namespaced_name()).filter(|one| !one.is_remote());
-            let accepted = sites.config.superseded(&policy).map(|(local, _)| local).or(in_force);
-            host.last_valid.extend(accepted.map(|object| (policy.clone(), object.clone())));
-            let Some(status) = engine.policy_health(&policy.namespaced_name()) else { continue };
-            let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy };
-            host.objects.insert(key, Object::new(Resource::PolicyStatus(status.into())).into());
+        if world.status_delays.get(&self.site).is_none_or(|end| *end <= world.elapsed) {
+            self.write_policy_statuses(host);
         }
         for (name, peer) in sites.roster.peers().iter().filter(|(name, _)| !host.deleted_sites.contains(*name)) {
             host.links.entry(name.clone()).and_modify(|link| link.has_reported |= peer.report.is_some());
@@ -282,6 +275,20 @@ impl Process {
         if self.server.write_report(report, world.elapsed) {
             self.version = Encoded::read(report, COPY_NAME).ok();
             host.unlinking_site.take_if(|_| !self.server.state.sites().roster.is_linked());
+        }
+    }
+
+    fn write_policy_statuses(&self, host: &mut Host) {
+        let engine = self.server.state.engine();
+        let sites = self.server.state.sites();
+        let policies = host.objects.keys().filter(|key| key.kind == ResourceKind::TrafficPolicy);
+        for policy in policies.cloned().collect::<Vec<_>>() {
+            let in_force = engine.facts().policy_object(&policy.namespaced_name()).filter(|one| !one.is_remote());
+            let accepted = sites.config.superseded(&policy).map(|(local, _)| local).or(in_force);
+            host.last_valid.extend(accepted.map(|object| (policy.clone(), object.clone())));
+            let Some(status) = engine.policy_health(&policy.namespaced_name()) else { continue };
+            let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy };
+            host.objects.insert(key, Object::new(Resource::PolicyStatus(status.into())).into());
         }
     }
 

@@ -109,6 +109,8 @@ pub(super) struct World {
     pub(super) lost: BTreeSet<usize>,
     /// The sites whose API server is down, while their processes and backends run.
     pub(super) down_hosts: BTreeSet<usize>,
+    /// The elapsed time until which a site's writes of policy statuses are delayed.
+    pub(super) status_delays: BTreeMap<usize, Duration>,
     /// Pairs of a site and an API server that it cannot reach.
     pub(super) partitions: BTreeSet<(usize, usize)>,
     /// The sites that cannot read their member cluster. The value is true if only the discovered Services are

@@ -12,6 +12,7 @@
 //! A *host-only* server reads only the host cluster, and takes member data from the site report. A *verdict* is the
 //! result of a health check.
 
+mod pins;
 mod replica;
 mod reports;
 mod scenarios;

@@ -13,6 +13,7 @@ use mcdns_engine::{Options, SharedHolds};
 use mcdns_model::{
     Timestamp,
     discovery::{DiscoveryOptions, SourceKind},
+    site::{Statement, StatementKey},
     traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult},
 };
 use mcdns_report::{COPY_NAME, Objects, Planner, Reader, Version};
@@ -66,6 +67,11 @@ pub(crate) fn mount(volume: &mut Option<TempDir>, has_state: bool) -> Option<Ope
 /// Decodes a stored report, if it is complete.
 pub(crate) fn decode(report: &Objects) -> Option<Version> {
     Reader::new(COPY_NAME).read(report).ok()?
+}
+
+/// Returns one statement of a stored report.
+pub(crate) fn reported_statement(report: &Objects, key: &StatementKey) -> Option<Arc<Statement>> {
+    decode(report)?.report.statement(key).cloned()
 }
 
 /// One process of mcdns.

@@ -11,7 +11,7 @@ use hickory_proto::{
     op::{Message, Query, ResponseCode},
     rr::{self, Name},
 };
-use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
 use mcdns_engine::EmptyLevels;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{check::Reason, steering::Target};
@@ -34,10 +34,19 @@ impl Server {
 
     pub(crate) fn query_family(&self, name: &OwnerName, is_ipv6: bool) -> Option<BTreeSet<IpAddr>> {
         let record_type = if is_ipv6 { rr::RecordType::AAAA } else { rr::RecordType::A };
-        let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
-        let reply = respond(&self.store, &mut self.responder.borrow_mut(), &client, name, record_type).remove(0);
+        let reply = self.reply(name, record_type);
         let addresses = reply.answers.iter().filter_map(|record| record.data.ip_addr());
         (reply.metadata.response_code != ResponseCode::ServFail).then(|| addresses.collect())
+    }
+
+    /// Queries the TTL of a name's IPv4 addresses, if it has any.
+    pub(crate) fn query_ttl(&self, name: &OwnerName) -> Option<Ttl> {
+        self.reply(name, rr::RecordType::A).answers.first().map(|record| record.ttl)
+    }
+
+    fn reply(&self, name: &OwnerName, record_type: rr::RecordType) -> Message {
+        let client = Client { address: (Ipv4Addr::LOCALHOST, 53).into(), transport: Transport::Udp };
+        respond(&self.store, &mut self.responder.borrow_mut(), &client, name, record_type).remove(0)
     }
 
     /// Returns the last octets of the IPv4 addresses that the zone has at a name.

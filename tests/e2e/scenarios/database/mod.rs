@@ -7,23 +7,16 @@ mod shop;
 use std::{thread, time::Instant};
 
 use e2e::{api::kinds, dns, network, objects::merge, sites::Site, until_equal, wait_for};
+use serde_json::json;
 
 use self::shop::{NAME, OHIO, ORDERS, SITES, Shop, TOKYO, section, with_shop};
 
 #[test]
 fn a_primary_that_returns_after_a_power_loss_gets_no_write() {
     with_shop(|shop| {
-        shop.network.disconnect(1);
-        shop.sites[OHIO].kill();
-        shop.database_mut(OHIO).crash();
+        lose_power(shop);
         let monitors = SITES.map(|site| shop.forbid_ohio_once_pinned(site));
-        shop.assert_no_stale_write("Ohio loses power and returns", |shop| {
-            shop.pin_and_promote();
-            shop.until_caches_expire();
-            shop.database_mut(OHIO).start();
-            shop.start_pods(&[OHIO], Site::revive);
-            shop.until_pin("nextPools/0", OHIO);
-        });
+        shop.assert_no_stale_write("Ohio loses power and returns", fail_over_and_restore_power);
         shop.assert_no_stale_write("Tokyo's Service is recreated", recreate_service);
         shop.assert_no_stale_write("both sites restart", |shop| {
             for site in SITES {
@@ -38,6 +31,32 @@ fn a_primary_that_returns_after_a_power_loss_gets_no_write() {
         shop.assert_no_stale_write("the policy is recreated", recreate_policy);
         shop.rebuild(OHIO);
         shop.assert_no_stale_write("Tokyo stays the primary", keep_tokyo);
+        for monitor in monitors {
+            assert_eq!(monitor.finish(), Ok(()));
+        }
+    });
+}
+
+#[test]
+fn the_old_primary_gets_no_write_while_the_copies_of_the_policy_differ() {
+    with_shop(|shop| {
+        shop.policy["spec"]["failover"]["failback"] = json!("Automatic");
+        for site in SITES {
+            shop.apply_policy_at(site);
+        }
+        shop.sites[OHIO].mcdns.until_persisted();
+        lose_power(shop);
+        let monitors = SITES.map(|site| shop.forbid_ohio_once_pinned(site));
+        shop.assert_no_stale_write("Ohio returns with an automatic failback", |shop| {
+            shop.policy["spec"]["failover"]["failback"] = json!("Manual");
+            shop.apply_policy_at(TOKYO);
+            fail_over_and_restore_power(shop);
+        });
+        shop.assert_no_stale_write("Ohio restarts without state", |shop| shop.start_pods(&[OHIO], Site::replace_pod));
+        shop.apply_policy_at(OHIO);
+        shop.assert_no_stale_write("the tiers are swapped only at Tokyo", fail_back_too_early);
+        shop.rebuild(OHIO);
+        shop.assert_no_stale_write("the tiers are swapped at both sites", keep_tokyo);
         for monitor in monitors {
             assert_eq!(monitor.finish(), Ok(()));
         }
@@ -63,6 +82,21 @@ fn writes_resume_after_a_restart_and_a_primary_that_was_cut_off_takes_the_pin() 
         shop.measure("traffic returns to Ohio", OHIO, return_to_ohio);
         shop.until_healthy();
     });
+}
+
+fn lose_power(shop: &mut Shop<'_>) {
+    shop.network.disconnect(1);
+    shop.sites[OHIO].kill();
+    shop.database_mut(OHIO).crash();
+}
+
+/// Ohio's database returns as a second primary.
+fn fail_over_and_restore_power(shop: &mut Shop<'_>) {
+    shop.pin_and_promote();
+    shop.until_caches_expire();
+    shop.database_mut(OHIO).start();
+    shop.start_pods(&[OHIO], Site::revive);
+    shop.until_pin("nextPools/0", OHIO);
 }
 
 fn restart_primary(shop: &mut Shop<'_>) {
@@ -115,12 +149,24 @@ fn reconnect_ohio(shop: &Shop<'_>) {
     });
 }
 
+/// Tries to end the pin before Ohio has the swapped tiers.
+fn fail_back_too_early(shop: &mut Shop<'_>) {
+    let guide = section("Keep Tokyo as the primary");
+    merge(&mut shop.policy["spec"], &guide.documents[0]);
+    shop.apply_policy_at(TOKYO);
+    shop.until_pin_at(TOKYO, "state", "Void");
+    let refusal = shop.run(&guide.commands[0]).expect_err("a refusal");
+    assert!(refusal.starts_with("exit status: 1\n") && refusal.contains("site ohio has other tiers"), "{refusal}");
+    shop.until_caches_expire();
+    shop.until_pin_at(OHIO, "state", "Active");
+}
+
 fn keep_tokyo(shop: &mut Shop<'_>) {
     let guide = section("Keep Tokyo as the primary");
     merge(&mut shop.policy["spec"], &guide.documents[0]);
     shop.apply_policy();
     shop.until_pin("state", "Void");
-    shop.run(&guide.commands[0]).expect("a failback");
+    wait_for("Tokyo knows that Ohio has the same tiers", || shop.run(&guide.commands[0]));
     shop.until_pin("state", "Ended");
     shop.until_healthy();
 }

@@ -145,6 +145,15 @@ impl<'a> Shop<'a> {
         }
     }
 
+    /// Applies the policy at one site only, and waits until that site has accepted it.
+    pub(super) fn apply_policy_at(&self, site: &str) {
+        let api = self.sites[site].api();
+        let applied = api.apply(kinds::TRAFFIC_POLICY, &self.policy);
+        until_equal(&format!("{site} accepts the policy"), &applied["metadata"]["generation"], || {
+            api.read(kinds::TRAFFIC_POLICY, ORDERS).unwrap_or_default()["status"]["lastValid"]["generation"].clone()
+        });
+    }
+
     fn update_endpoints(&self, site: &str) {
         let is_writable = self.database(site).query("SELECT pg_is_in_recovery()").as_deref() == Ok("f");
         self.database(site).set_reachable(is_writable);
@@ -267,13 +276,17 @@ impl<'a> Shop<'a> {
 
     /// Waits until a field of the pin has this value at both sites.
     pub(super) fn until_pin(&self, field: &str, value: &str) {
-        for site in self.sites.all() {
-            wait_for(&format!("{field} of the pin is {value} at {}", site.name), || {
-                let policy = site.api().read(kinds::TRAFFIC_POLICY, ORDERS).unwrap_or_default();
-                let found = policy.pointer(&format!("/status/pins/0/{field}")).and_then(Value::as_str);
-                if found == Some(value) { Ok(()) } else { Err(policy["status"].to_string()) }
-            });
+        for site in SITES {
+            self.until_pin_at(site, field, value);
         }
+    }
+
+    pub(super) fn until_pin_at(&self, site: &str, field: &str, value: &str) {
+        wait_for(&format!("{field} of the pin is {value} at {site}"), || {
+            let policy = self.sites[site].api().read(kinds::TRAFFIC_POLICY, ORDERS).unwrap_or_default();
+            let found = policy.pointer(&format!("/status/pins/0/{field}")).and_then(Value::as_str);
+            if found == Some(value) { Ok(()) } else { Err(policy["status"].to_string()) }
+        });
     }
 
     pub(super) fn until_finding(&mut self, reason: &str) {

@@ -147,6 +147,25 @@ fn a_person_settles_a_dispute_and_the_history_has_each_step() {
 }
 
 #[test]
+fn pin_and_status_name_the_site_and_the_publisher_that_are_cut_off() {
+    with_pair(|network, pair| {
+        separate_regions(network);
+        let missing = "is not confirmed by site ohio (publisher bind)";
+        let pin = run(&mut pair.sites.command("pin orders -n shop --to tokyo --context tokyo")).expect_code(0);
+        assert!(pin.stderr.contains(missing) && !pin.stderr.contains("clients follow"), "{}", pin.summary());
+        let status = format!("status -n shop --admin {}", pair.sites["tokyo"].mcdns.admin);
+        until_printed(&pair.sites, &status, missing);
+        until_printed(&pair.sites, &status, "and has not confirmed pin");
+
+        network.heal();
+        pair.until_everywhere(&pair.standby);
+        until_equal("the pin is confirmed", &false, || {
+            pair.read_policy("tokyo")["status"]["conditions"].to_string().contains("PinUnconfirmed")
+        });
+    });
+}
+
+#[test]
 fn pin_checks_its_target_and_failback_waits_for_a_pin_that_is_due() {
     with_pair(|_, pair| {
         until_equal("the standbys", &json!(["tokyo"]), || pair.read_policy("ohio")["status"]["standbys"].take());

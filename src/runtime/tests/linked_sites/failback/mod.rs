@@ -7,6 +7,7 @@
 //!    answers of the primary's site.
 //! 4. No failover waits for anything but the server's own probes.
 
+mod copies;
 mod network;
 mod replica;
 mod scenarios;

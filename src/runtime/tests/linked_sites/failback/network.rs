@@ -74,6 +74,13 @@ pub(super) struct Network {
 impl Network {
     /// Starts and links the sites. Each has one tier, in their order. `seed` determines the phases of the probes.
     pub(super) fn new(sites: usize, failback: Failback, has_views: bool, seed: u64) -> Self {
+        let mut this = Self::stopped(sites, failback, has_views, seed);
+        this.install();
+        this
+    }
+
+    /// Creates the sites without starting them.
+    pub(super) fn stopped(sites: usize, failback: Failback, has_views: bool, seed: u64) -> Self {
         let tier = |name: &&str| Tier { clusters: vec![(*name).into()], ..Tier::default() };
         let failover = FailoverPolicy {
             tiers: SITES[..sites].iter().map(tier).collect(),
@@ -88,7 +95,7 @@ impl Network {
             failover,
             ..Policy::default()
         };
-        let mut this = Self {
+        Self {
             world: World::new(has_views),
             sites,
             policy,
@@ -103,18 +110,21 @@ impl Network {
             differences: BTreeMap::new(),
             pinned: BTreeMap::new(),
             resumed: None,
-        };
-        this.sync_from_git();
-        for site in 0..sites {
-            this.world.link(site);
         }
-        for site in 0..sites {
-            this.start_site(site, true);
+    }
+
+    /// Applies the policy, links the sites, and waits until they serve.
+    pub(super) fn install(&mut self) {
+        self.sync_from_git();
+        for site in 0..self.sites {
+            self.world.link(site);
         }
-        this.wait_for_answers(PRIMARY, 60);
+        for site in 0..self.sites {
+            self.start_site(site, true);
+        }
+        self.wait_for_answers(PRIMARY, 60);
         // A site must have served for some seconds before it can dispute a pin.
-        this.wait(5);
-        this
+        self.wait(5);
     }
 
     pub(super) fn second(&self) -> u64 {
@@ -271,7 +281,17 @@ impl Network {
         published(&self.provider, &name_of("web")).into_iter().map(site_of).collect()
     }
 
+    /// Advances one second, and checks the invariants.
     pub(super) fn tick(&mut self) {
+        self.advance();
+        let answers = self.answers();
+        self.check_agreement(&answers);
+        self.check_pins(&answers);
+        self.check_failover(&answers);
+    }
+
+    /// Advances one second, in which every Pod has a turn.
+    pub(super) fn advance(&mut self) {
         self.world.elapsed += Duration::from_secs(1);
         for site in 0..self.sites {
             self.elect(site);
@@ -279,10 +299,6 @@ impl Network {
         for pod in self.replicas.keys().copied().collect::<Vec<_>>() {
             self.turn(pod);
         }
-        let answers = self.answers();
-        self.check_agreement(&answers);
-        self.check_pins(&answers);
-        self.check_failover(&answers);
     }
 
     fn elect(&mut self, site: usize) {
@@ -294,7 +310,8 @@ impl Network {
         }
     }
 
-    fn turn(&mut self, pod: Pod) {
+    /// Lets one Pod read, probe and write.
+    pub(super) fn turn(&mut self, pod: Pod) {
         let (site, second) = (pod.0, self.second());
         let leads = self.leases[site] == Lease::Held(pod.1);
         // Until its lease expires, a crashed leader looks like a running one.
@@ -322,7 +339,7 @@ impl Network {
     }
 
     /// Whether the site has a ready leader, whose status and report are current.
-    fn is_reporting(&self, site: usize) -> bool {
+    pub(super) fn is_reporting(&self, site: usize) -> bool {
         self.leader(site).is_some_and(|pod| self.replicas[&(site, pod)].is_ready())
     }
 
