@@ -186,6 +186,8 @@ fn the_demo_fails_over() {
     let after = until_answer("127.0.0.31");
     until_golden("failover", "failing: connection refused", || {
         let explained = ask(&demo, directory, "explain hello.example.com");
+        // The findings follow after a delay.
+        let explained = explained.split_once("\nFindings\n").map_or(&*explained, |(before, _)| before);
         let explained = explained.replace(&format!(":{backend_port}/healthz"), ":8000/healthz");
         format!("{before}$ rm \"$DEMO/backends/ohio-1\"\n{after}{explained}")
     });
