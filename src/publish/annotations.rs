@@ -3,13 +3,11 @@
 //!
 //! Other providers never see the annotations, and publish the plain records.
 
-use std::collections::BTreeSet;
-
 use mcdns_dns::OwnerName;
 use mcdns_engine::NameAnnotations;
 use mcdns_model::collections::SortedMap;
 
-use crate::{Publisher, RoutedName, Translation, Unpublishable, WantedSource};
+use crate::{RoutedName, Translation, Unpublishable};
 
 /// The annotations of each name that has any.
 pub(crate) type AnnotationsByName = SortedMap<OwnerName, NameAnnotations>;
@@ -34,28 +32,12 @@ pub struct AnnotationsAtName<'a> {
 
 /// Publishes the provider annotations of external-dns.
 pub trait AnnotationRouter {
-    /// Like [`Publisher::translate_routed`].
+    /// Like [`Publisher::translate_routed`](crate::Publisher::translate_routed).
     fn translate_annotated(&self, name: &RoutedName, at: AnnotationsAtName<'_>) -> Result<Translation, Unpublishable>;
 }
 
 impl From<Vec<RoutedName>> for AnnotatedNames {
     fn from(names: Vec<RoutedName>) -> Self {
         Self { names, annotations: SortedMap::new() }
-    }
-}
-
-impl AnnotatedNames {
-    /// Reads the given names, or all; `None` if there is no such zone. Only an [`AnnotationRouter`] gets annotations.
-    pub(crate) fn fetch(
-        publisher: &dyn Publisher,
-        source: &dyn WantedSource,
-        apex: &OwnerName,
-        owners: Option<&BTreeSet<OwnerName>>,
-    ) -> Option<Self> {
-        if publisher.annotation_router().is_some() {
-            source.annotated_names(apex, owners)
-        } else {
-            source.routed_names(apex, owners).map(Self::from)
-        }
     }
 }

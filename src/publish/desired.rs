@@ -13,6 +13,7 @@ mod added_fields;
 mod child_zones;
 mod delegations;
 mod fallbacks;
+mod fetch;
 mod handover;
 mod name_servers;
 mod named_targets;

@@ -9,10 +9,10 @@
 //! | True | `Ready` | `Ready` | `Returning` for one grace period, then `Ready` |
 //! | Otherwise | `InGrace`, then `GraceOver` | `KeptByCheck` for 24 hours | `CheckFailed` |
 
-use crate::{
-    ConditionStatus, Readiness, Timestamp,
-    traffic::{Policy, after},
-};
+use crate::{ConditionStatus, Readiness, Timestamp};
+
+/// How long a passing check keeps a cluster that is not Ready. It equals the default `maxStale` of a policy.
+const KEPT_SECONDS: i64 = 24 * 60 * 60;
 
 /// How a cluster's targets are treated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl ReadinessAt {
     /// Returns the phase of a cluster whose check passes.
     pub fn with_passing_check(self) -> ClusterPhase {
         let now = self.now.unwrap_or(Timestamp(0));
-        let until = after(self.unready_since(now), Policy::DEFAULT_MAX_STALE);
+        let until = self.unready_since(now).plus_seconds(KEPT_SECONDS);
         if !self.is_ready() && now < until { ClusterPhase::KeptByCheck { until } } else { self.without_check() }
     }
 
