@@ -23,7 +23,7 @@ use crate::{
 
 const UNCONFIRMED_HELP: &str = "\
     while such a site runs, its name servers and publishers may lead to an earlier tier, so keep the old primary \
-    stopped; if the site is in contact, upgrade it or set `failback: Manual` there";
+    stopped; if this stays while the site is in contact, upgrade that site";
 
 impl Inspector<'_> {
     /// Returns the linked servers at which a policy has other tiers than here. While there are any, `mcdns failback`

@@ -23,6 +23,8 @@ pub struct Conflict {
     /// The site of the newest copy. For a Drain, that copy may have been deleted since it won.
     pub winner: SiteName,
     pub(super) cause: Cause,
+    /// The object is a TrafficPolicy, and only one of the two copies has `failback: Manual`.
+    pub(super) differs_in_failback: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,13 +54,17 @@ impl Conflict {
 
     /// Says how to end the conflict.
     pub fn remedy(&self) -> String {
-        let Self { site, winner, cause } = self;
+        let Self { site, winner, cause, differs_in_failback } = self;
         match cause {
             Cause::Older | Cause::DrainEnded => format!(
                 "at site {site}, edit or recreate this copy to put it in force, or delete it; applying it unchanged \
                  has no effect"
             ),
             Cause::Invalid => format!("at site {site}, correct or delete this copy"),
+            Cause::Preferred if *differs_in_failback => format!(
+                "give sites {site} and {winner} the same policy; if it has a pin, choose `failback: Manual`, because \
+                 the pin ends when no site has that"
+            ),
             Cause::Preferred => format!("apply the change at site {site} too, or revert it at site {winner}"),
         }
     }
@@ -71,7 +77,7 @@ impl Conflict {
 
 impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { site, winner, cause } = self;
+        let Self { site, winner, cause, .. } = self;
         match cause {
             Cause::Older => write!(f, "the copy at site {winner} is in force; the one at site {site} is superseded"),
             Cause::Invalid => write!(f, "the copy at site {winner} is in force; the one at site {site} is invalid"),

@@ -10,13 +10,14 @@
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    ObjectKey, ResourceKind,
+    ObjectKey, Resource, ResourceKind,
     collections::SortedMap,
     report::SiteReport,
     site::{
         self, SiteHeader, SiteName, StatementKey,
         config::{Key, ObjectStatement, SiteCopy, Statement},
     },
+    traffic::Failback,
 };
 
 use super::{
@@ -79,7 +80,8 @@ impl Precedence {
                 Some((winner, _)) => (winner, if copy.content.is_valid() { Cause::Older } else { Cause::Invalid }),
                 None => (&copy.stamp.lost_to.as_ref()?.site, Cause::DrainEnded),
             };
-            Some(Conflict { site: site.clone(), winner: winner.clone(), cause })
+            let differs_in_failback = newest.is_some_and(|(_, newest)| is_manual(newest) != is_manual(copy));
+            Some(Conflict { site: site.clone(), winner: winner.clone(), cause, differs_in_failback })
         });
         conflicts.collect()
     }
@@ -100,6 +102,11 @@ impl Precedence {
         before.stamp.lost_to = None;
         (!stays).then_some(before)
     }
+}
+
+fn is_manual(copy: &SiteCopy) -> bool {
+    let Resource::TrafficPolicy(policy) = &copy.content.object.resource else { return false };
+    policy.failover.failback == Failback::Manual
 }
 
 /// Returns the newest valid copy. An invalid copy wins only if no other can, so that the engine reports its error.

@@ -67,3 +67,14 @@ fn a_policy_counts_as_manual_while_it_is_manual_at_any_site() {
         assert_eq!(with_other_tiers(&servers[0]), "");
     }
 }
+
+#[test]
+fn the_advice_for_differing_copies_does_not_end_a_pin() {
+    for (failback, mentions_pin) in [(Failback::Manual, true), (Failback::Automatic, false)] {
+        let mut servers = with_equal_copies(&ALL);
+        apply(&mut servers[1], ["tokyo", "ohio"], failback);
+        settle(&mut servers, &ALL);
+        let (_, conflict) = servers[0].config.conflicts().next().expect("a conflict");
+        assert_eq!(conflict.remedy().contains("if it has a pin, choose `failback: Manual`"), mentions_pin);
+    }
+}
