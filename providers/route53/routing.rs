@@ -264,9 +264,10 @@ fn reconcile(sets: &mut [&mut RecordSet], origin: Origin) -> Result<Option<Strin
     }
     check_distinct(sets, kind, origin)?;
     let ttls: SortedSet<_> = sets.iter().filter_map(|set| set.ttl).collect();
-    let Some(&lowest) = ttls.first().filter(|_| ttls.len() > 1 && kind == RoutingKind::Weighted) else {
+    if kind != RoutingKind::Weighted || ttls.len() < 2 {
         return Ok(None);
-    };
+    }
+    let Some(&lowest) = ttls.first() else { return Ok(None) };
     for set in sets {
         set.ttl = set.ttl.and(Some(lowest));
     }

@@ -52,8 +52,10 @@ impl Inspector<'_> {
     /// Returns what does not decide the outcome, but may be worth repairing.
     fn notes_on(&self, cluster: &ClusterResult, workload: Workload<'_>, traffic: &Evaluation) -> Vec<String> {
         let mut notes: Vec<String> = cluster.load_balancer.problems.iter().map(ToString::to_string).collect();
-        let member = self.facts.clusters().states.get(cluster.name());
-        let Some(member) = member.filter(|_| cluster.is_placed()) else { return notes };
+        if !cluster.is_placed() {
+            return notes;
+        }
+        let Some(member) = self.facts.clusters().states.get(cluster.name()) else { return notes };
         if traffic.check.is_none() && cluster.state().is_working() {
             notes.extend(member.check_state().map(|check| format!("the member's check is {}", check.as_str())));
         }

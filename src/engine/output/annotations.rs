@@ -71,7 +71,10 @@ impl ServedView<'_> {
     }
 
     fn workload_at(&self, name: &OwnerName) -> Option<(RecordId, Workload<'_>)> {
-        let key = self.owner_of(name).filter(|_| !self.layer.is_reserved(name))?;
+        let key = self.owner_of(name)?;
+        if self.layer.is_reserved(name) {
+            return None;
+        }
         let workload = self.layer.model().workload(&key)?;
         Some((key, workload))
     }

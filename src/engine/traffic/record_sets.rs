@@ -103,9 +103,11 @@ impl<'a> DecidedSets<'a> {
     fn inherited_weight(&self, set: &HostSet) -> u32 {
         let weight = |set: &HostSet| set.routing.as_deref().and_then(|routing| weight_of_set(routing).ok()?);
         let heir = self.serving.iter().filter(|other| other.cluster() == set.cluster()).max_by_key(|one| weight(one));
-        let Some(index) = self.index_of(set).filter(|_| heir.is_some_and(|heir| std::ptr::eq(*heir, set))) else {
+        let is_heir = heir.is_some_and(|heir| std::ptr::eq(*heir, set));
+        if !is_heir {
             return 0;
-        };
+        }
+        let Some(index) = self.index_of(set) else { return 0 };
         self.decision.pools[index].replaces.iter().map(|drained| self.pools[*drained].weight).sum()
     }
 }
