@@ -146,7 +146,7 @@ fn undrain_help(drain: &DrainSummary) -> String {
     words.extend(drain.records.iter().flat_map(|record| ["--record", &**record]));
     match drain.source {
         DrainSource::Host => {}
-        DrainSource::Admin => words.push("--admin ADDR:PORT"),
+        DrainSource::Admin => words.push(crate::advice::ONE_SERVER),
         DrainSource::File { .. } => return drain.source.advice(),
     }
     format!("to end it, run `{}`", words.join(" "))

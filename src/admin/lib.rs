@@ -15,6 +15,8 @@
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 
 mod access;
+#[doc(hidden)]
+pub mod advice;
 pub mod answer;
 mod api;
 mod attention;

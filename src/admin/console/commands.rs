@@ -1,30 +1,13 @@
 //! Adds `--admin` to the commands on a page, so that they reach this server when they are pasted into a shell.
 //!
-//! Only a server without a host cluster needs that. Commands find a replica through the current context, and `--admin`
-//! would confine a cordon or a drain to that replica.
+//! Only a server without a host cluster needs that. Otherwise, commands find a replica through the current context.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use maud::{Markup, PreEscaped};
 
-/// The commands that have the flag.
-const WITH_ADMIN: [&str; 15] = [
-    "cordon",
-    "dashboard",
-    "dnssec",
-    "drain",
-    "explain",
-    "findings",
-    "history",
-    "names",
-    "plan",
-    "release",
-    "simulate",
-    "sites",
-    "status",
-    "uncordon",
-    "undrain",
-];
+use crate::advice::with_address;
+
 const START: &str = "<code>mcdns ";
 const END: &str = "</code>";
 
@@ -32,21 +15,10 @@ const END: &str = "</code>";
 pub(super) fn complete(page: Markup, admin: Option<SocketAddr>) -> Markup {
     let Some(address) = admin.map(shell_word) else { return page };
     let complete_part = |part: &str| match part.rsplit_once(START) {
-        Some((before, arguments)) => format!("{before}{START}{}", with_admin(arguments, &address)),
+        Some((before, arguments)) => format!("{before}{START}{}", with_address(arguments, &address)),
         None => part.to_owned(),
     };
     PreEscaped(page.0.split(END).map(complete_part).collect::<Vec<_>>().join(END))
-}
-
-fn with_admin(arguments: &str, address: &str) -> String {
-    let command = arguments.split(' ').next().unwrap_or_default();
-    if arguments.contains("--admin") {
-        arguments.replace("ADDR:PORT", address)
-    } else if WITH_ADMIN.contains(&command) && !arguments.contains("--context") {
-        format!("{arguments} --admin {address}")
-    } else {
-        arguments.to_owned()
-    }
 }
 
 /// Formats the address for a shell on the same machine.

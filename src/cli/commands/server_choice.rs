@@ -7,6 +7,7 @@ use std::cell::RefCell;
 
 use anyhow::Result;
 use clap::{Command, CommandFactory as _};
+use mcdns_admin::advice;
 use mcdns_config::Settings;
 
 use super::{admin_port::AdminPort, kube_clients, live};
@@ -155,10 +156,6 @@ thread_local! {
     static PARSER: RefCell<Command> = RefCell::new(CommandLine::command());
 }
 
-/// With `--admin`, these commands change one server instead of the host cluster. Advice that means one server says so with
-/// `--admin ADDR:PORT`.
-const WITH_TARGET: [&str; 4] = ["cordon", "uncordon", "drain", "undrain"];
-
 /// Flags with their values.
 pub(super) struct Flags(Vec<(&'static str, String)>);
 
@@ -173,23 +170,26 @@ impl Flags {
             if text.starts_with("kubectl ") {
                 return self.complete_any_kubectl(text);
             }
-            if let Some(command) = text.strip_suffix(" --admin ADDR:PORT") {
-                let admin = self.0.iter().find(|(flag, _)| *flag == "--admin");
-                return admin.map_or_else(|| text.to_owned(), |flag| append(command.to_owned(), flag));
+            match text.strip_prefix("mcdns ") {
+                Some(arguments) => format!("mcdns {}", self.complete_own(arguments)),
+                None => text.to_owned(),
             }
-            let accepts = |flag: &str, value: &str| {
-                let is_own = text.starts_with("mcdns ") && !text.contains("CONTEXT");
-                let needs_host =
-                    flag == "--admin" && text.split(' ').nth(1).is_some_and(|word| WITH_TARGET.contains(&word));
-                is_own
-                    && !needs_host
-                    && PARSER.with_borrow_mut(|parser| {
-                        parser.try_get_matches_from_mut(text.split(' ').chain([flag, value])).is_ok()
-                    })
-            };
-            self.0.iter().filter(|(flag, value)| accepts(flag, value)).fold(text.to_owned(), append)
         };
         help.split('`').map(complete).collect::<Vec<_>>().join("`")
+    }
+
+    fn complete_own(&self, arguments: &str) -> String {
+        if let Some((_, address)) = self.0.iter().find(|(flag, _)| *flag == "--admin") {
+            return advice::with_address(arguments, &shell_word(address));
+        }
+        if arguments.contains("CONTEXT") || arguments.contains(advice::ONE_SERVER) {
+            return arguments.to_owned();
+        }
+        let accepts = |flag: &str, value: &str| {
+            let words = ["mcdns"].into_iter().chain(arguments.split(' ')).chain([flag, value]);
+            PARSER.with_borrow_mut(|parser| parser.try_get_matches_from_mut(words).is_ok())
+        };
+        self.0.iter().filter(|(flag, value)| accepts(flag, value)).fold(arguments.to_owned(), append)
     }
 
     /// A command with a context is for a member, and any other with a namespace is for the host. The rest only name a
@@ -222,9 +222,12 @@ impl Flags {
 }
 
 fn append(command: String, (flag, value): &(&str, String)) -> String {
+    command + " " + flag + " " + &shell_word(value)
+}
+
+fn shell_word(value: &str) -> String {
     let is_plain = value.chars().all(|one| one.is_ascii_alphanumeric() || "-_./:@".contains(one));
-    let value = if is_plain { value.clone() } else { format!("'{}'", value.replace('\'', r"'\''")) };
-    command + " " + flag + " " + &value
+    if is_plain { value.to_owned() } else { format!("'{}'", value.replace('\'', r"'\''")) }
 }
 
 #[cfg(test)]
