@@ -274,6 +274,8 @@ impl Reports {
             self.sources.values().flat_map(|lists| lists.states.clone()).collect_btree();
         own.retain(|list, _| self.is_reported_list(list));
         let watched: SortedSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
+        let discovered = own.keys().filter(|list| list.kind.is_discovered());
+        let watched_for_discovery: SortedSet<Scope> = discovered.map(|list| list.scope.clone()).collect();
         let known_before = std::mem::take(&mut self.behind);
         if is_host_only {
             for (list, _) in report.lists() {
@@ -294,15 +296,20 @@ impl Reports {
         let listed = engine.facts().own_readings();
         let others: SortedSet<ListId> =
             report.lists().map(|(list, _)| list).chain(known_before.keys().cloned()).collect();
-        let is_unwatched = |scope: &Scope| !is_host_only && !watched.contains(scope);
-        let is_discovery_off = engine.facts().discovery_options().sources.is_empty() && self.link.is_none();
+        let is_agent = self.link.as_ref().is_some_and(|link| link.role != SiteRole::Server);
+        let is_discovery_off = engine.facts().discovery_options().sources.is_empty() && !is_agent && !is_host_only;
         self.discovery_hold = if is_discovery_off && !self.is_discovery_released {
-            hold_of_exporters(&report, is_unwatched)
+            hold_of_exporters(&report, |scope| !watched_for_discovery.contains(scope))
         } else {
             None
         };
         let is_abandoned = is_discovery_off && self.discovery_hold.is_none();
-        for list in others.into_iter().filter(|list| is_unwatched(&list.scope)) {
+        // A linked site also reports the lists for record objects, which it still watches without discovery.
+        let is_watched = |list: &ListId| {
+            let scopes = if is_discovery_off && list.kind.is_discovered() { &watched_for_discovery } else { &watched };
+            is_host_only || scopes.contains(&list.scope)
+        };
+        for list in others.into_iter().filter(|list| !is_watched(list)) {
             if is_abandoned && list.kind.is_discovered() {
                 continue;
             }

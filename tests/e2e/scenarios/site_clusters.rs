@@ -1,4 +1,4 @@
-//! A record object whose targets are in the cluster of another site.
+//! Names whose targets are in the cluster of another site.
 
 use e2e::{
     api::kinds,
@@ -7,6 +7,8 @@ use e2e::{
     until_equal,
 };
 use serde_json::json;
+
+use crate::site_configuration::NAME;
 
 const WEB: &str = "shop/web";
 const HOST: &str = "www.example.com";
@@ -41,4 +43,32 @@ fn a_dnsendpoint_follows_known_addresses_and_keeps_those_of_a_missing_report() {
     ohio.mcdns.until_data(&format!("{HOST} A"), &[&old]);
     ohio.api().balance(kinds::INGRESS, WEB, &[&new]);
     until_published(ohio, &[&new, &remote]);
+}
+
+#[test]
+fn the_names_of_a_site_that_turns_discovery_off_stay_at_every_site_until_they_are_released() {
+    let mut sites = Sites::linked(&["ohio", "tokyo"], &[], &json!({}));
+    let address = sites["ohio"].address(1);
+    sites["ohio"].deploy(WEB, &address);
+    sites["tokyo"].mcdns.until_data(NAME, &[&address]);
+
+    let ohio = &mut sites["ohio"];
+    ohio.mcdns.configure(&json!({"sources": {"discovery": {"from": []}}}));
+    ohio.replace_pod();
+    ohio.mcdns.until_ready();
+    let findings = ohio.mcdns.until_page("/api/v1/findings", |_, findings| findings.contains("discovery-off"));
+    // A later change shows that Tokyo has the report of the new Pod.
+    ohio.api().ingress(WEB, HOST, &[&address]);
+    ohio.api().apply(kinds::INGRESS_RECORD, &ingress_record(WEB, &[HOST], 30));
+    for site in sites.all() {
+        site.mcdns.until_data(HOST, &[&address]);
+        assert_eq!(site.mcdns.ask(NAME).expect("an answer").data, [address.as_str()]);
+    }
+
+    let (_, advice) = findings.split_once("`mcdns ").expect("a command");
+    let (release, _) = advice.split_once('`').expect("its end");
+    sites.run(&format!("{release} --admin {}", sites["ohio"].mcdns.admin));
+    for site in sites.all() {
+        site.mcdns.until_code(NAME, "NXDOMAIN");
+    }
 }

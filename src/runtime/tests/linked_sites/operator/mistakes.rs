@@ -175,10 +175,6 @@ impl Mistake {
                 }
                 return answers;
             }
-            Self::UseDefaultValues => {
-                answers.get_mut("web").unwrap().remove(&world.address(site));
-                (&[SITES[site]], &[])
-            }
             Self::MisspellDomainRef => (&["api"], &[]),
             Self::ApplyOldDomain => (&["news"], &[]),
             Self::ApplyOldPolicy => (&[], &["web", "api"]),

@@ -78,8 +78,7 @@ impl Case {
 
     /// Whether the effect of the mistake applies at a server.
     fn reaches(self, server: usize) -> bool {
-        let is_only_copy = self.is_sole
-            || matches!(self.mistake, Mistake::DeleteAll(ResourceKind::Cluster) | Mistake::UseDefaultValues);
+        let is_only_copy = self.is_sole || self.mistake == Mistake::DeleteAll(ResourceKind::Cluster);
         server == self.site || self.copies == CopyMode::Newest || is_only_copy
     }
 
@@ -257,7 +256,10 @@ impl Run {
     fn check_findings(&self) {
         if self.is_held() || self.copies_differ() || self.case.mistake.affects_links() {
             let (object, findings) = (self.case.mistake.object(self.case.site), self.findings());
-            assert!(findings.iter().any(|text| text.contains(&object)), "findings: no {object} in {findings:?}");
+            let is_discovery_off = self.case.mistake == Mistake::UseDefaultValues;
+            let names_mistake =
+                |text: &String| text.contains(&object) || is_discovery_off && text.contains("discovery is off");
+            assert!(findings.iter().any(names_mistake), "findings: no {object} in {findings:?}");
             // The `names` line of `mcdns status` always fails here because of the agent's backends, so require another
             // failing line.
             let mut failing = (0..AGENT).flat_map(|server| self.sites.failing_checks(server));
