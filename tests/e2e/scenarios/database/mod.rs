@@ -84,6 +84,23 @@ fn writes_resume_after_a_restart_and_a_primary_that_was_cut_off_takes_the_pin() 
     });
 }
 
+#[test]
+fn a_standby_that_is_promoted_without_a_pin_keeps_the_writes() {
+    with_shop(|shop| {
+        shop.stop_database(OHIO);
+        shop.until_status("1 down");
+        shop.assert_no_stale_write("Ohio returns just after an operator has promoted Tokyo", |shop| {
+            shop.promote(TOKYO);
+            for site in SITES {
+                shop.sites[site].mcdns.until_data(NAME, &[&shop.address(TOKYO)]);
+            }
+            shop.until_caches_expire();
+            shop.start_database(OHIO);
+            shop.until_pin("state", "Active");
+        });
+    });
+}
+
 fn lose_power(shop: &mut Shop<'_>) {
     shop.network.disconnect(1);
     shop.sites[OHIO].kill();

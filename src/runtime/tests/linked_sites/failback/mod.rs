@@ -194,11 +194,15 @@ impl Network {
     }
 
     fn check_primary_is_out(&self) {
+        self.check_no_pod_answers_with_primary();
+        assert!(!self.published().contains(&PRIMARY));
+    }
+
+    fn check_no_pod_answers_with_primary(&self) {
         for (pod, replica) in self.replicas.iter().filter(|(_, replica)| replica.is_ready()) {
             let addresses = replica.process.server.query(&name_of("web")).unwrap_or_default();
             assert!(!addresses.contains(&self.world.address(PRIMARY)), "{pod:?} answers with the primary");
         }
-        assert!(!self.published().contains(&PRIMARY));
     }
 
     /// Invariant 3.
@@ -246,6 +250,33 @@ proptest! {
         for step in steps {
             network.run(step, Network::check_primary_is_out);
         }
+        network.heal();
+    }
+
+    #[test]
+    fn a_standby_that_is_promoted_without_a_pin_keeps_the_traffic(
+        is_region_lost: bool,
+        until_promotion in seconds(),
+        until_return in select(vec![10, 20, 45]),
+        has_state: bool,
+        seed: u64,
+    ) {
+        let mut network = Network::new(2, Failback::Manual, false, seed);
+        network.world.passive.insert(STANDBY);
+        network.wait(3);
+        let loss = if is_region_lost { Step::Lose(PRIMARY) } else { Step::Outage(PRIMARY, 3600) };
+        network.run(loss, |_| {});
+        network.wait(until_promotion);
+        network.world.passive.clear();
+        network.wait_for_answers(STANDBY, 20);
+        network.wait(until_return);
+        network.outages.clear();
+        for step in [Step::Return { has_state }, Step::Wait(60)] {
+            network.run(step, Network::check_no_pod_answers_with_primary);
+        }
+        // A lost site can keep its publishing lease until after its return.
+        network.check_primary_is_out();
+        prop_assert_eq!(network.pins(STANDBY).len(), 1);
         network.heal();
     }
 
