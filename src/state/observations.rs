@@ -12,7 +12,7 @@
 //! one pass finds the last line of each key (its hash and its position), the next copies those lines.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     fs::{self, File},
     hash::{DefaultHasher, Hash as _, Hasher as _},
     io::{self, BufWriter, Write as _},
@@ -339,7 +339,8 @@ impl CheckpointJob {
 /// The position of the last line of each key that is not deleted.
 #[derive(Default)]
 struct Index {
-    last: HashMap<[u64; 2], LinePosition>,
+    /// A hash map would need up to three times the memory while it grows.
+    last: BTreeMap<[u64; 2], LinePosition>,
 }
 
 struct LinePosition {

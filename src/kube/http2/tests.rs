@@ -35,6 +35,8 @@ struct Server {
     client: Client,
     connections: Arc<AtomicUsize>,
     faults: watch::Sender<Option<Fault>>,
+    /// The octets that endless responses have produced.
+    produced: watch::Sender<usize>,
 }
 
 impl Server {
@@ -52,13 +54,15 @@ impl Server {
             client: client_with(config, DisabledChecks::default()).unwrap(),
             connections: Arc::default(),
             faults: watch::Sender::new(None),
+            produced: watch::Sender::new(0),
         };
         let connections = Arc::clone(&server.connections);
         let faults = server.faults.clone();
+        let produced = server.produced.clone();
         tokio::spawn(async move {
             while let Ok((socket, _)) = listener.accept().await {
                 connections.fetch_add(1, Ordering::Relaxed);
-                tokio::spawn(serve(socket, acceptor.clone(), faults.subscribe()));
+                tokio::spawn(serve(socket, acceptor.clone(), faults.subscribe(), produced.clone()));
             }
         });
         server
@@ -86,10 +90,19 @@ impl Server {
     }
 }
 
-async fn serve(socket: TcpStream, acceptor: TlsAcceptor, mut faults: watch::Receiver<Option<Fault>>) {
+async fn serve(
+    socket: TcpStream,
+    acceptor: TlsAcceptor,
+    mut faults: watch::Receiver<Option<Fault>>,
+    produced: watch::Sender<usize>,
+) {
     let Ok(socket) = acceptor.accept(socket).await else { return };
     let quiet = || async { ServerBody::from_stream(stream::pending::<Result<Bytes, Infallible>>()) };
-    let endless = || async { ServerBody::from_stream(stream::repeat(vec![0_u8; 8192]).map(Ok::<_, Infallible>)) };
+    let endless = async move || {
+        let chunks =
+            stream::repeat(vec![0_u8; 8192]).inspect(move |chunk| produced.send_modify(|sum| *sum += chunk.len()));
+        ServerBody::from_stream(chunks.map(Ok::<_, Infallible>))
+    };
     let version = |version: Version| async move { format!("{version:?}") };
     let router = Router::new().route("/quiet", get(quiet)).route("/endless", get(endless)).fallback(version);
     let mut builder = auto::Builder::new(TokioExecutor::new());
@@ -165,6 +178,15 @@ async fn unread_watches_do_not_block_another(#[values("h2", "http/1.1")] protoco
     let mut received = vec![0; 8 * STREAM_WINDOW as usize];
     let mut watch = server.open("/endless").await;
     timeout(PATIENCE, watch.read_exact(&mut received)).await.unwrap().unwrap();
+}
+
+/// A smaller window makes a list from a distant member wait for many more round trips.
+#[tokio::test]
+async fn a_server_can_send_four_mebibytes_without_waiting_for_the_client() {
+    let server = Server::start("h2").await;
+    let _unread = server.open("/endless").await;
+    let mut produced = server.produced.subscribe();
+    timeout(PATIENCE, produced.wait_for(|sum| *sum >= 4 << 20)).await.unwrap().unwrap();
 }
 
 #[tokio::test]

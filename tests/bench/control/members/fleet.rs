@@ -135,6 +135,13 @@ impl Member {
         Ok(Self { server: served.join(cluster, router), place, nodes, services, slices, labelled })
     }
 
+    /// Changes the EndpointSlices of all its labelled Services.
+    pub(super) fn set_readiness(&self, is_ready: bool) {
+        for (index, labelled) in self.labelled.iter().enumerate() {
+            self.slices.replace(index, |version| labelled.service.slice(&self.place, is_ready, version));
+        }
+    }
+
     /// Whether its Nodes, Services and EndpointSlices are all being watched.
     pub(super) fn is_watched(&self) -> bool {
         self.nodes.is_watched() && self.services.is_watched() && self.slices.is_watched()

@@ -1,7 +1,7 @@
 //! One replica with hundreds of members, whose simulated API servers offer HTTP/2 and HTTP/1.1 over TLS.
 //!
-//! The shape `fleet` is a start, steady changes of readiness, and a restart with saved state. The shape `sizing`
-//! compares three starts, for the memory of a member and of unpublished Services.
+//! The shape `fleet` is a start, steady changes of readiness, a burst of them, and a restart with saved state. The shape
+//! `sizing` compares three starts, for the memory of a member and of unpublished Services.
 
 mod changes;
 mod collection;
@@ -42,6 +42,8 @@ const COPIES: u32 = 4;
 const SECONDS: u32 = 30;
 /// The pause before memory is read, in which the allocator returns unused pages.
 const SETTLING: Duration = Duration::from_secs(10);
+/// The time from a burst of changes until the replica is stopped.
+const AFTER_BURST: Duration = Duration::from_secs(20);
 /// The minimum time for which a restarted replica runs. Three failed probes make a member unready after about 35 s.
 const OBSERVATION: Duration = Duration::from_secs(40);
 /// The open files that a member may need in this process: its listener, and a connection for each watch and probe.
@@ -87,10 +89,15 @@ fn lifecycle(plan: &Plan, rows: &mut Rows<'_>) -> anyhow::Result<()> {
     memory(&started, "after the changes", rows)?;
     // A start counts as complete only when names have all their addresses.
     changes::change_all(slices.iter_mut().filter(|slice| !slice.is_ready()).collect(), &mut asker(&started)?)?;
+    set_half(&fleet, false);
+    thread::sleep(AFTER_BURST);
+    memory(&started, "after a burst", rows)?;
     started.server.stop();
     unready_members(&fleet, &started, "start and changes", rows)?;
     saved_state(&started.state, rows)?;
 
+    // The saved state is then far from what the replica reads.
+    set_half(&fleet, true);
     let started = fleet.served.restart(&plan.program, started)?;
     catch_up(&fleet, &started, &mut slices, "restart", rows)?;
     thread::sleep(OBSERVATION.saturating_sub(started.began.elapsed()).max(SETTLING));
@@ -112,6 +119,13 @@ fn catch_up(
     let seconds = started.began.elapsed().as_secs_f64();
     rows.add(&format!("{when}, until a change in every member is answered"), seconds, "s", None);
     Ok(())
+}
+
+/// Changes the readiness of every labelled Service in half of the members at once.
+fn set_half(fleet: &Fleet, is_ready: bool) {
+    for member in &fleet.members[..fleet.members.len() / 2] {
+        member.set_readiness(is_ready);
+    }
 }
 
 fn until_watched(fleet: &Fleet) -> anyhow::Result<()> {
