@@ -8,6 +8,10 @@ metadata:
   name: argocd-cm
 data:
   resource.customizations.health.mcdns.io_TrafficPolicy: &mcdns-health |
+    if obj.metadata.annotations and obj.metadata.annotations["mcdns.io/site-role"] == "agent" then
+      return {status = "Healthy", message = "an agent writes no status; see `mcdns sites` at a server"}
+    end
+
     local conditions = {}
     for _, condition in ipairs(obj.status and obj.status.conditions or {}) do
       conditions[condition.type] = condition
@@ -30,7 +34,7 @@ data:
     if main.status ~= "True" then
       return {status = "Degraded", message = main.message}
     end
-    for _, name in ipairs({"Superseded", "Conflict"}) do
+    for _, name in ipairs({"Superseded", "Conflict", "EditHeld"}) do
       if conditions[name] and conditions[name].status == "True" then
         return {status = "Degraded", message = conditions[name].message}
       end

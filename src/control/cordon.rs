@@ -19,8 +19,9 @@ const MANAGER: &str = "mcdns-cordon";
 /// Value of the annotation if no reason is given.
 pub(crate) const NO_REASON: &str = "true";
 /// Help for a cluster that has no KubeFedCluster, because another tool or a linked site may have registered it.
-const OTHER_INVENTORIES: &str = "\n  help: for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate` on its Cluster \
-                                 or Secret: mcdns.io/cordon=true cordons it, and mcdns.io/cordon- undoes that\n  \
+const OTHER_INVENTORIES: &str = "\n  help: for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate \
+                                 --field-manager=mcdns-cordon` on its Cluster or Secret: mcdns.io/cordon=true cordons it, \
+                                 and mcdns.io/cordon- undoes that\n  \
                                  help: for a cluster of a linked site, this host needs its Sites; `mcdns link CONTEXT...` restores them";
 
 /// Sets the annotation, with the reason as its value, or removes it (`None`). Returns its previous value.

@@ -35,6 +35,9 @@ pub struct StoredDrain {
     pub is_current: bool,
     /// Its conditions, which may be about an earlier spec.
     pub conditions: Vec<Condition>,
+    /// The GitOps tool that applies it.
+    #[doc(hidden)]
+    pub synced_by: Option<&'static str>,
     generation: Option<i64>,
     is_refused: bool,
 }
@@ -131,6 +134,7 @@ impl StoredDrain {
             is_current: status.as_ref().is_some_and(|status| Some(status.observed_generation) == generation),
             status,
             conditions: serde_json::from_value(object["status"]["conditions"].clone()).unwrap_or_default(),
+            synced_by: gitops_tool(object),
             generation,
         }
     }
@@ -145,6 +149,15 @@ impl StoredDrain {
         };
         self.conditions.iter().find(|one| one.kind == kind).filter(is_current)
     }
+}
+
+/// Returns the GitOps tool among the field managers of an object.
+fn gitops_tool(object: &Value) -> Option<&'static str> {
+    object["metadata"]["managedFields"].as_array()?.iter().find_map(|entry| match entry["manager"].as_str()? {
+        "argocd-controller" => Some("Argo CD"),
+        "kustomize-controller" | "helm-controller" => Some("Flux"),
+        _ => None,
+    })
 }
 
 impl DrainError {

@@ -24,6 +24,10 @@ metadata:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
+    {{- if not (include "mcdns.serves" .) }}
+    # An agent writes no status, so the health check for Argo CD must not wait for one.
+    mcdns.io/site-role: agent
+    {{- end }}
 domain: {{ $values.domain.zone | quote }}
 {{- range $key, $value := omit $values.domain "name" "zone" }}
 {{- if $value }}

@@ -93,6 +93,9 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
                 runtime.block_on(OrderStore::new(client, namespace).delete_drain(&plan.name, uid))?;
             }
             let stored = runtime.block_on(objects::apply(client, namespace, &plan.name, &plan.spec))?;
+            if plan.change == DrainChange::Updated {
+                warn_if_synced(&stored, "can undo this change", "edit", output);
+            }
             let drain = DrainSummary::stored(&stored).map_err(anyhow::Error::msg)?;
             DrainResponse { change: plan.change, persistent: true, drain }
         }
@@ -124,8 +127,9 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
         Store::Server(port) => at_server(port, Method::DELETE, target, &request)?,
         Store::Host { runtime, client, namespace } => {
             let mut all = Vec::new();
-            for stored in runtime.block_on(objects::list(client, namespace))? {
-                match DrainSummary::stored(&stored) {
+            let in_host = runtime.block_on(objects::list(client, namespace))?;
+            for stored in &in_host {
+                match DrainSummary::stored(stored) {
                     Ok(drain) => all.push(drain),
                     Err(why) => output.say(&format!("warning: {why}\n  help: correct or delete it with kubectl")),
                 }
@@ -151,6 +155,9 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
             };
             for drain in &response.removed {
                 runtime.block_on(objects::delete(client, namespace, &drain.name))?;
+                if let Some(stored) = in_host.iter().find(|stored| *stored.name == *drain.name) {
+                    warn_if_synced(stored, "starts the drain again", "remove", output);
+                }
             }
             response
         }
@@ -164,6 +171,15 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
     response.remaining.iter().for_each(|drain| output.say(&format!("{drain} stays: it has another scope")));
     print_response(&response, target, output)?;
     Ok(if response.refused.is_empty() { Outcome::Fine } else { Outcome::Findings })
+}
+
+fn warn_if_synced(drain: &objects::StoredDrain, effect: &str, remedy: &str, output: Output) {
+    if let Some(tool) = drain.synced_by {
+        let name = OneLine(&drain.name);
+        output.say(&format!(
+            "warning: {tool} manages Drain {name}, so its next sync {effect}\n  help: {remedy} the Drain in Git"
+        ));
+    }
 }
 
 fn preview(simulation: &Simulation, target: &DrainTarget, output: Output) -> Result<Outcome> {

@@ -298,7 +298,7 @@ async fn a_refused_spec_names_its_field_and_keeps_the_verdicts_of_the_last_valid
     let status = host.status(POLICY).await;
     let accepted = condition(&status, "Accepted");
     assert_eq!(accepted["status"], "False");
-    assert_eq!(accepted["message"], "spec.weights: is invalid; its last valid version stays in force");
+    assert_eq!(accepted["message"], "spec.weights: is invalid");
     assert_eq!((&status["observedGeneration"], &status["records"][0]["name"]), (&json!(1), &json!("web")));
 }
 

@@ -275,9 +275,8 @@ impl TrafficStatus {
     fn render(&self, report: &Report, generation: Option<i64>) -> Value {
         let mut conditions = report.conditions.clone();
         if let Some(refusal) = &self.refusal {
-            let message = format!("{}; its last valid version stays in force", refusal.message);
             conditions.retain(|one| one.kind != refusal.kind);
-            conditions.insert(0, Condition { message, ..refusal.clone() });
+            conditions.insert(0, refusal.clone());
         }
         conditions.push(ready::ready(&conditions, generation));
         let mut status = report.fields.clone();

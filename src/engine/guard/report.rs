@@ -190,16 +190,29 @@ impl<'a> GuardReader<'a> {
         holds.chain(edits).chain(self.holds.restores.findings()).chain(of_teams)
     }
 
-    /// Condition `Held` of a Domain in the system namespace, if anything is held in the host.
-    pub(crate) fn domain_condition(&self, domain: &ObjectKey) -> Option<RecordCondition> {
+    /// The conditions of a Domain in the system namespace: `Held` if anything is held in the host, and `EditHeld` if
+    /// that includes an edit of this Domain.
+    pub(crate) fn domain_conditions(&self, domain: &ObjectKey) -> Vec<RecordCondition> {
         let in_host = self.holds.releasable(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
-        let texts: Vec<String> = in_host
-            .map(|(group, hold)| {
-                format!("{}; {}", message(group, hold), help(&hold.checksum, Some(domain), self.facts.model()))
-            })
-            .chain(self.describe_edits(|version| version.domain == domain.name))
-            .collect();
-        (!texts.is_empty()).then(|| condition(texts.join(". ")))
+        let deletions = in_host.map(|(group, hold)| {
+            format!("{}; {}", message(group, hold), help(&hold.checksum, Some(domain), self.facts.model()))
+        });
+        let edits: Vec<String> = self.describe_edits(|version| version.domain == domain.name).collect();
+        let all: Vec<String> = deletions.chain(edits.iter().cloned()).collect();
+        let mut conditions = Vec::new();
+        if !all.is_empty() {
+            conditions.push(condition(all.join(". ")));
+        }
+        if !edits.is_empty() {
+            let message = edits.join(". ");
+            conditions.push(RecordCondition {
+                condition_type: "EditHeld",
+                status: true,
+                reason: "RemovesNames",
+                message,
+            });
+        }
+        conditions
     }
 }
 

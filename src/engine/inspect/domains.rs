@@ -16,7 +16,7 @@ use super::Inspector;
 use crate::condition::RecordCondition;
 
 impl<'a> Inspector<'a> {
-    /// Returns the conditions of every known Domain: `Ready`, and `Held` if a deletion in the host is held.
+    /// Returns the conditions of every known Domain: `Ready`, and those of the deletion guard.
     pub fn domain_statuses(&self) -> BTreeMap<NamespacedName, (&'a Arc<Object>, Vec<RecordCondition>)> {
         let faults: SortedMap<&ObjectKey, &Diagnostic> =
             self.layer.zones().findings.iter().filter_map(|one| domain_fault(one)).collect();
@@ -26,7 +26,7 @@ impl<'a> Inspector<'a> {
             let subject = ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name);
             let mut own = vec![ready(&fact.domain, faults.get(&subject).copied())];
             if key.namespace == self.facts.options().system_namespace {
-                own.extend(self.guard.domain_condition(&subject));
+                own.extend(self.guard.domain_conditions(&subject));
             }
             conditions.insert(key.clone(), (object, own));
         }
