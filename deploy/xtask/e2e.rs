@@ -8,8 +8,8 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use tools::{
-    COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, HELM, HELM_4, KARMADA, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER,
-    KUBECTL, LAST_RELEASE, MOTO, RNACOS, TRAEFIK, Tool, VELERO,
+    ARGO_CD, COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, FLUX, HELM, HELM_4, KARMADA, KUBE_APISERVER,
+    KUBE_CONTROLLER_MANAGER, KUBECTL, LAST_RELEASE, MOTO, RNACOS, TRAEFIK, Tool, VELERO,
 };
 
 use crate::{
@@ -24,6 +24,8 @@ use crate::{
 const SITE_OUTAGES: &str = "site_proofs::";
 /// The name prefix of the tests that fail over a real Postgres. A default run skips them.
 const DATABASE: &str = "database::";
+/// The name prefix of the tests with Argo CD, Flux and cert-manager. A default run skips them.
+const GITOPS: &str = "gitops_tools::";
 /// The name prefix of the test of the alerts with a real Prometheus. A default run skips it.
 const ALERTS: &str = "alerts::";
 /// The name prefix of the tests on a real Kubernetes node. They run only if a `NAME` argument starts with it.
@@ -89,6 +91,11 @@ impl Options {
         Self { names: vec![DATABASE.to_owned()], ..Self::default() }
     }
 
+    /// The options of the step `gitops`.
+    pub(crate) fn gitops() -> Self {
+        Self { names: vec![GITOPS.to_owned()], ..Self::default() }
+    }
+
     /// The options of the step `alerts`.
     pub(crate) fn alerts() -> Self {
         Self { names: vec![ALERTS.to_owned()], ..Self::default() }
@@ -108,6 +115,7 @@ impl Options {
         let groups = [
             (SITE_OUTAGES, false),
             (DATABASE, false),
+            (GITOPS, false),
             (ALERTS, false),
             ("traces::", self.traces),
             ("velero::", self.velero),
@@ -190,6 +198,11 @@ pub(crate) fn prepare(workspace_root: &Path, options: &Options) -> anyhow::Resul
     }
     if options.selects(DATABASE) {
         tools::debian::provide_postgresql(workspace_root)?;
+    }
+    if options.selects(GITOPS) {
+        tools::debian::provide_redis(workspace_root)?;
+        ARGO_CD.provide()?;
+        FLUX.provide()?;
     }
     if options.selects(NODE) {
         let artifacts = node::prepare(workspace_root, options.other_version.clone())?;

@@ -72,6 +72,8 @@ pub(crate) enum Step {
     Sites,
     /// Fail over a real Postgres between two linked sites, and count the writes to each database.
     Database,
+    /// Install and operate mcdns with Argo CD and with Flux, and get a certificate with cert-manager.
+    Gitops,
     /// Cause faults at two linked sites, and compare the alerts of a real Prometheus with a table.
     Alerts,
     /// Run the image and the chart on clusters with a real kubelet. Needs root.
@@ -185,6 +187,7 @@ impl Step {
             Self::E2e => e2e::run(workspace_root, &e2e::Options::full()?).map(add),
             Self::Sites => e2e::run(workspace_root, &e2e::Options::site_outages()).map(add),
             Self::Database => e2e::run(workspace_root, &e2e::Options::database()).map(add),
+            Self::Gitops => e2e::run(workspace_root, &e2e::Options::gitops()).map(add),
             Self::Alerts => e2e::run(workspace_root, &e2e::Options::alerts()).map(add),
             Self::Node => e2e::run(workspace_root, &e2e::Options::node()).map(add),
             Self::Instructions => instructions::check(workspace_root, false),

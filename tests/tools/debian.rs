@@ -189,6 +189,12 @@ pub fn provide_postgresql(work_dir: &Path) -> anyhow::Result<PathBuf> {
     locate().context("/usr/lib/postgresql has no server")
 }
 
+/// Installs the cache that Argo CD needs.
+pub fn provide_redis(work_dir: &Path) -> anyhow::Result<()> {
+    let redis = Package { name: "redis-server", program: "redis-server", purpose: "the cache of Argo CD" };
+    provide_all(work_dir, &[redis])
+}
+
 /// Installs what a test node needs to run Pods.
 pub(crate) fn provide_container_runtime(work_dir: &Path) -> anyhow::Result<()> {
     provide_all(work_dir, CONTAINER_RUNTIME)

@@ -104,16 +104,43 @@ pub const KARMADA: Tool = Tool {
     version: "1.18.2",
     recipe: Recipe::GoTools {
         module: "karmada",
-        source: "github.com/karmada-io/karmada",
-        data: &["charts/karmada/_crds", "artifacts/deploy"],
+        data: &[
+            ("github.com/karmada-io/karmada", "charts/karmada/_crds"),
+            ("github.com/karmada-io/karmada", "artifacts/deploy"),
+        ],
     },
     conda: None,
 };
 /// Velero. Its AWS plug-in is in the same directory.
-pub const VELERO: Tool = Tool {
-    name: "velero",
-    version: "1.18.3",
-    recipe: Recipe::GoTools { module: "velero", source: "github.com/vmware-tanzu/velero", data: &[] },
+pub const VELERO: Tool =
+    Tool { name: "velero", version: "1.18.3", recipe: Recipe::GoTools { module: "velero", data: &[] }, conda: None };
+/// Argo CD's controller and repository server. `cert-manager` is in the same directory, and the CRDs of both in
+/// `../crds`.
+pub const ARGO_CD: Tool = Tool {
+    name: "argocd",
+    version: "3.2.11",
+    recipe: Recipe::GoTools {
+        module: "gitops",
+        data: &[
+            ("github.com/argoproj/argo-cd/v3", "manifests/crds"),
+            ("github.com/cert-manager/cert-manager", "deploy/crds"),
+        ],
+    },
+    conda: None,
+};
+/// Flux's helm-controller. Its source-controller and kustomize-controller are in the same directory, and their CRDs in
+/// `../bases`.
+pub const FLUX: Tool = Tool {
+    name: "helm-controller",
+    version: "1.7.3",
+    recipe: Recipe::GoTools {
+        module: "flux",
+        data: &[
+            ("github.com/fluxcd/helm-controller", "config/crd/bases"),
+            ("github.com/fluxcd/kustomize-controller", "config/crd/bases"),
+            ("github.com/fluxcd/source-controller", "config/crd/bases"),
+        ],
+    },
     conda: None,
 };
 /// The TypeScript compiler, which type-checks the script of the web console.
@@ -170,9 +197,9 @@ enum Recipe {
     GoUnoptimised(&'static str),
     /// `go build` in the Go module `tests/tools/MODULE`, whose `go.mod` pins the sources.
     GoModule { module: &'static str, package: &'static str },
-    /// Builds every `tool` in the `go.mod` of `tests/tools/MODULE` without optimisation. Also copies the directories
-    /// `data` from the Go dependency `source`.
-    GoTools { module: &'static str, source: &'static str, data: &'static [&'static str] },
+    /// Builds every `tool` in the `go.mod` of `tests/tools/MODULE` without optimisation. Also copies `data`,
+    /// each a Go dependency and a directory in it.
+    GoTools { module: &'static str, data: &'static [(&'static str, &'static str)] },
     /// A Python virtual environment with moto's pinned requirements.
     Moto,
     /// `npm install` of this package.
@@ -233,11 +260,13 @@ impl Tool {
             Recipe::GoModule { module, package } => {
                 go::build(&crate_dir.join(module), package, self.version, &bin.join(self.name))
             }
-            Recipe::GoTools { module, source, data } => {
+            Recipe::GoTools { module, data } => {
                 go::install(&crate_dir.join(module), "tool", &[go::UNOPTIMISED], &bin)?;
-                let source = go::source(&crate_dir.join(module), source)?;
-                let copy = |path| run(command(&source, "cp", &["--recursive", "--no-preserve=mode", path]).arg(prefix));
-                data.iter().copied().try_for_each(copy)
+                for (dependency, path) in data {
+                    let source = go::source(&crate_dir.join(module), dependency)?;
+                    run(command(&source, "cp", &["--recursive", "--no-preserve=mode", path]).arg(prefix))?;
+                }
+                Ok(())
             }
             Recipe::Moto => moto::install(crate_dir, prefix),
             Recipe::Npm(package) => npm::install(crate_dir, &format!("{package}@{}", self.version), prefix),
@@ -328,6 +357,8 @@ mod tests {
         assert!(include_str!("etcd/go.mod").contains(&format!("etcd/server/v3 v{}", CURRENT_ETCD.version)));
         assert!(include_str!("karmada/go.mod").contains(&format!("karmada-io/karmada v{} ", KARMADA.version)));
         assert!(include_str!("velero/go.mod").contains(&format!("vmware-tanzu/velero v{}", VELERO.version)));
+        assert!(include_str!("gitops/go.mod").contains(&format!("argo-cd/v3 v{}", ARGO_CD.version)));
+        assert!(include_str!("flux/go.mod").contains(&format!("fluxcd/helm-controller v{}", FLUX.version)));
         let requirements = include_str!("moto/requirements.txt");
         assert!(requirements.lines().any(|line| line == format!("moto=={}", MOTO.version)));
         for line in requirements.lines().filter(|line| !line.starts_with('#')) {

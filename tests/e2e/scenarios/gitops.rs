@@ -1,4 +1,4 @@
-//! Follows docs/guides/gitops.md, and checks what kubectl, Argo CD and Flux conclude from the statuses of mcdns.
+//! Checks what kubectl and our checks for Argo CD conclude from the statuses of mcdns. `gitops_tools` runs the real tools.
 
 use std::fs;
 
@@ -27,37 +27,55 @@ use crate::{
 
 const POLICY: &str = "test/nginx";
 
-/// Returns the parts of the guide about one installation and about linked sites.
-fn guide() -> [String; 2] {
-    let page = fs::read_to_string(programs::repository().join("docs/guides/gitops.md")).expect("the guide");
-    let (installation, sites) = page.split_once("\n## Linked sites").expect("a section about linked sites");
-    [installation, sites].map(str::to_owned)
+/// The code blocks of docs/guides/gitops.md.
+pub(crate) struct Guide {
+    pub(crate) prepare: String,
+    pub(crate) values: String,
+    pub(crate) argo_cd: String,
+    pub(crate) flux: String,
+    pub(crate) add_member: String,
+    cluster: String,
+    pub(crate) wait: String,
+    pub(crate) rollback: String,
+    site_values: String,
+    link: String,
 }
 
-/// Whether Flux's generic check passes a TrafficPolicy or a Drain. This follows `Compute` of its library kstatus, which
-/// skips each step whose field is missing.
-fn passes_flux(object: &Value) -> bool {
-    let status = &object["status"];
-    let is_observed = status.get("observedGeneration").is_none_or(|one| *one == object["metadata"]["generation"]);
-    let ready = status["conditions"].as_array().into_iter().flatten().find(|one| one["type"] == "Ready");
-    is_observed && ready.is_none_or(|ready| ready["status"] == "True")
+impl Guide {
+    pub(crate) fn read() -> Self {
+        let page = fs::read_to_string(programs::repository().join("docs/guides/gitops.md")).expect("the guide");
+        let owned = |language| blocks(&page, language).into_iter().map(str::to_owned).collect::<Vec<_>>();
+        let [values, cluster, site_values] = owned("yaml").try_into().expect("three files");
+        let [prepare, argo_cd, flux, account, secret, wait, rollback, link] =
+            owned("sh").try_into().expect("eight scripts");
+        Self {
+            prepare,
+            values,
+            argo_cd,
+            flux,
+            add_member: account + &secret,
+            cluster,
+            wait,
+            rollback,
+            site_values,
+            link,
+        }
+    }
+
+    /// Returns the KubeFedCluster of the member, for an API server on loopback.
+    pub(crate) fn cluster_at(&self, port: u16) -> String {
+        self.cluster.replace("ohio-1.example.com:6443", &format!("127.0.0.1:{port}"))
+    }
 }
 
-/// Waits until Argo CD's check gives this status, and a message with these words. Returns the object.
+/// Waits until Argo CD's check gives this status, and a message with these words.
 #[track_caller]
-fn until_health(api: &Api, kind: Kind, name: &str, status: &str, words: &str) -> Value {
+fn until_health(api: &Api, kind: Kind, name: &str, status: &str, words: &str) {
     wait_for(&format!("{} {name} is {status}: {words}", kind.plural), || {
         let object = api.read(kind, name).expect("an object");
         let health = argo_cd::health(&object);
-        if health.starts_with(status) && health.contains(words) { Ok(object) } else { Err(health) }
-    })
-}
-
-/// Like [`until_health`], for a TrafficPolicy or a Drain, on which Flux must agree with Argo CD.
-#[track_caller]
-fn until_agreed(api: &Api, kind: Kind, name: &str, status: &str, words: &str) {
-    let object = until_health(api, kind, name, status, words);
-    assert_eq!(passes_flux(&object), status == "Healthy", "{object:#}");
+        if health.starts_with(status) && health.contains(words) { Ok(()) } else { Err(health) }
+    });
 }
 
 fn tiers(clusters: &[&str]) -> Value {
@@ -66,46 +84,34 @@ fn tiers(clusters: &[&str]) -> Value {
 
 #[test]
 fn the_guide_installs_mcdns_and_a_member_from_manifests() {
-    let [page, _] = guide();
-    let [values, cluster] = blocks(&page, "yaml")[..] else { panic!("not two files: {page}") };
-    let [install, account, secret, register, checks, wait] = blocks(&page, "sh")[..] else {
-        panic!("not six scripts: {page}")
-    };
+    let guide = Guide::read();
     let mut world = World::empty(1);
     let kubeconfig = world.kubeconfig("c1", ADMINISTRATOR);
     let _controller = world.member(1).start_token_controller(&kubeconfig);
-    let cluster = cluster.replace("https://ohio-1.example.com:6443", &world.member(1).url());
     let host = world.host();
     let member = world.api(1);
     host.node("node-1", "us-west-2", "us-west-2a");
     member.node("node-1", "us-east-2", "us-east-2a");
     let shell = Shell::new(&world, &[("host", 0), ("ohio-1", 1)]);
-    shell.run(&format!("ln -s \"$PWD/deploy\" ~/deploy\ncd\ncat > values.yaml <<'END'\n{values}END"));
-    shell.run(&format!("cat > ~/ohio-1.yaml <<'END'\n{cluster}END"));
-    let run = |script: &str| shell.run(&format!("cd\n{script}"));
+    let run = |script: &str| shell.run(&format!("MCDNS=$PWD\n{script}"));
 
-    run(install);
+    run(&format!(
+        "helm install mcdns deploy/chart -n {SYSTEM} --create-namespace --values - <<'END'\n{}END",
+        guide.values
+    ));
     let zone = format!("{SYSTEM}/galactic");
     until_health(host, kinds::DOMAIN, &zone, "Progressing", "waiting for mcdns");
     let mcdns = start_pod(&world, &[]);
     until_health(host, kinds::DOMAIN, &zone, "Healthy", "example.com is served");
-    for script in [account, secret, register] {
-        run(script);
-    }
-
-    host.namespace("argocd");
-    run("kubectl create configmap argocd-cm --namespace argocd --from-literal url=kept");
-    run(checks);
-    let mut expected = manifests::read("deploy/gitops/argo-cd-health.yaml")[0]["data"].take();
-    expected["url"] = json!("kept");
-    assert_eq!(host.read(kinds::CONFIG_MAP, "argocd/argocd-cm").expect("the ConfigMap")["data"], expected);
+    run(&guide.add_member);
+    host.create(kinds::CLUSTER, &manifests::parse(&guide.cluster_at(world.port(1).expect("a member")))[0]);
 
     // The policy is ready before its Service exists.
     host.namespace("shop");
     let spec = json!({"targetRefs": [{"kind": "Service", "name": "web"}], "ttl": 7});
     host.create(kinds::TRAFFIC_POLICY, &traffic_policy(WEB, &spec));
-    run(wait);
-    until_agreed(host, kinds::TRAFFIC_POLICY, WEB, "Healthy", "no enabled source has found");
+    run(&guide.wait);
+    until_health(host, kinds::TRAFFIC_POLICY, WEB, "Healthy", "no enabled source has found");
 
     let mut application = service(WEB);
     application["metadata"]["labels"] = json!({"mcdns.io/publish": "true"});
@@ -142,7 +148,7 @@ fn a_policy_is_healthy_while_its_generation_is_in_force() {
     let world = World::joined(2);
     let [mut one, mut two] = backends();
     let host = world.host();
-    let until = |name, status, words| until_agreed(host, kinds::TRAFFIC_POLICY, name, status, words);
+    let until = |name, status, words| until_health(host, kinds::TRAFFIC_POLICY, name, status, words);
     let edit = |spec: Value| host.patch(kinds::TRAFFIC_POLICY, POLICY, "", &json!({"spec": spec}));
     host.namespace("test");
     host.create(kinds::DOMAIN, &domain("galactic", "example.com"));
@@ -191,7 +197,7 @@ fn a_drain_is_healthy_from_its_start() {
     let world = galactic();
     let host = world.host();
     let name = format!("{SYSTEM}/move");
-    let until = |status, words| until_agreed(host, kinds::DRAIN, &name, status, words);
+    let until = |status, words| until_health(host, kinds::DRAIN, &name, status, words);
     let edit = |spec: Value| host.patch(kinds::DRAIN, &name, "", &json!({"spec": spec}));
     host.patch(kinds::SERVICE_RECORD, POLICY, "", &json!({"spec": {"recordTTL": 1}}));
     let drain = json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "Drain",
@@ -208,6 +214,8 @@ fn a_drain_is_healthy_from_its_start() {
     until("Healthy", "c1 receives no more traffic");
     edit(json!({"over": "20d20d"}));
     until("Degraded", "spec.over");
+    let health = argo_cd::health(&host.read(kinds::DRAIN, &name).expect("the Drain"));
+    assert_eq!(health.matches("last valid version").count(), 1, "{health}");
     world.until_condition(kinds::DRAIN, &name, "Drained", "True", "Drained");
     mcdns.until_data(GLOBAL, &[TWO]);
 }
@@ -234,10 +242,26 @@ fn records_and_domains_are_degraded_by_mistakes_but_not_by_missing_addresses() {
     let zone = format!("{SYSTEM}/galactic");
     host.patch(kinds::DOMAIN, &zone, "", &json!({"nameServer": "ns.example.net"}));
     until_health(host, kinds::DOMAIN, &zone, "Healthy", "is served");
+    host.patch(kinds::DOMAIN, &zone, "", &json!({"domain": "exmaple.com"}));
+    until_health(host, kinds::DOMAIN, &zone, "Degraded", "mcdns release");
+    world.until_condition(kinds::DOMAIN, &zone, "Ready", "True", "Served");
+    host.patch(kinds::DOMAIN, &zone, "", &json!({"domain": "example.com"}));
+    until_health(host, kinds::DOMAIN, &zone, "Healthy", "example.com is served");
     let mut misplaced = domain("other", "example.org");
     misplaced["metadata"]["namespace"] = json!("test");
     host.create(kinds::DOMAIN, &misplaced);
     until_health(host, kinds::DOMAIN, "test/other", "Degraded", SYSTEM);
+}
+
+#[test]
+fn only_the_domain_of_an_agent_is_healthy_without_a_status() {
+    for (role, expected) in [("agent", "Healthy"), ("server", "Progressing")] {
+        let values = json!({"domain": {"name": "galactic", "zone": "example.com"}, "hostMember": {"name": "factory"},
+            "site": {"role": role}});
+        let chart = manifests::Manifests::of_values(&values);
+        let health = argo_cd::health(chart.objects().iter().find(|one| one["kind"] == "Domain").expect("a Domain"));
+        assert!(health.starts_with(expected), "{role}: {health}");
+    }
 }
 
 #[test]
@@ -246,17 +270,15 @@ fn the_checks_understand_the_statuses_of_0_1_4() {
     let host = world.host();
     host.create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &tiers(&["c1", "c2"])));
     let _mcdns = replica(&world).program(&programs::release_0_1_4()).start();
-    until_agreed(host, kinds::TRAFFIC_POLICY, POLICY, "Healthy", "");
+    until_health(host, kinds::TRAFFIC_POLICY, POLICY, "Healthy", "");
     host.patch(kinds::TRAFFIC_POLICY, POLICY, "", &json!({"spec": tiers(&["cl", "c2"])}));
-    until_agreed(host, kinds::TRAFFIC_POLICY, POLICY, "Degraded", "the edit drops c1");
+    until_health(host, kinds::TRAFFIC_POLICY, POLICY, "Degraded", "the edit drops c1");
 }
 
 #[test]
 fn the_guide_links_sites_whose_own_copies_stay_healthy_during_a_rollout() {
-    let [_, page] = guide();
-    let [values] = blocks(&page, "yaml")[..] else { panic!("not one file: {page}") };
-    let [link] = blocks(&page, "sh")[..] else { panic!("not one script: {page}") };
-    let mut sites = Sites::install(&["ohio", "tokyo"], &[], &manifests::parse(values)[0]);
+    let Guide { site_values, link, .. } = Guide::read();
+    let mut sites = Sites::install(&["ohio", "tokyo"], &[], &manifests::parse(&site_values)[0]);
     let home = Scratch::new("reader");
     let shell = Shell::with_kubeconfig(home.path().to_owned(), sites.kubeconfig());
     shell.run(&format!("cd\nexport MCDNS_ALLOW_LOOPBACK_TARGETS=true\n{link}"));
@@ -271,7 +293,7 @@ fn the_guide_links_sites_whose_own_copies_stay_healthy_during_a_rollout() {
     let status = format!("status --admin {}", ohio.mcdns.admin);
     until_printed(&sites, &status, "TrafficPolicy shop/web: site ohio uses its own copy");
     for site in [ohio, tokyo] {
-        until_agreed(site.api(), kinds::TRAFFIC_POLICY, WEB, "Healthy", "in force");
+        until_health(site.api(), kinds::TRAFFIC_POLICY, WEB, "Healthy", "in force");
     }
 }
 
@@ -283,12 +305,12 @@ fn a_superseded_copy_is_degraded_until_it_is_synced() {
     apply(ohio, 11);
     until_ttl(&sites, 11);
     apply(tokyo, 22);
-    until_agreed(tokyo.api(), kinds::TRAFFIC_POLICY, WEB, "Healthy", "in force");
-    until_agreed(ohio.api(), kinds::TRAFFIC_POLICY, WEB, "Degraded", "superseded");
+    until_health(tokyo.api(), kinds::TRAFFIC_POLICY, WEB, "Healthy", "in force");
+    until_health(ohio.api(), kinds::TRAFFIC_POLICY, WEB, "Degraded", "superseded");
     until_health(ohio.api(), kinds::INGRESS_RECORD, WEB, "Degraded", "superseded");
     apply(ohio, 22);
     for site in [ohio, tokyo] {
-        until_agreed(site.api(), kinds::TRAFFIC_POLICY, WEB, "Healthy", "in force");
+        until_health(site.api(), kinds::TRAFFIC_POLICY, WEB, "Healthy", "in force");
         until_health(site.api(), kinds::INGRESS_RECORD, WEB, "Healthy", "");
     }
 }

@@ -20,6 +20,7 @@ mod external_dns;
 mod faults;
 mod first_name;
 mod gitops;
+mod gitops_tools;
 mod guides;
 mod harness;
 mod holds;
