@@ -39,6 +39,9 @@ macro_rules! resource_kinds {
         }
 
         impl ResourceKind {
+            /// All kinds, with one family of DNSEndpoints.
+            pub const ALL: &[Self] = &[$(Self::$kind $((<$data>::KubeFed))?),+];
+
             /// The Kubernetes kind that users know it by.
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$kind { .. } => $name),+ }

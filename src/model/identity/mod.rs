@@ -5,6 +5,8 @@ mod key;
 mod kind;
 mod record;
 mod reference;
+#[cfg(test)]
+mod tests;
 mod time;
 mod workload;
 
