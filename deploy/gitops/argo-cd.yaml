@@ -41,7 +41,8 @@ spec:
     server: https://kubernetes.default.svc
     namespace: kube-federation-system
   syncPolicy:
-    automated: {prune: true, selfHeal: true}
+    # Without allowEmpty, the last Drain would stay in force after you remove it.
+    automated: {prune: true, selfHeal: true, allowEmpty: true}
     syncOptions:
       # The default apply drops a misspelt field. A Drain with `record` for `records` would drain the whole cluster.
       - ServerSideApply=true

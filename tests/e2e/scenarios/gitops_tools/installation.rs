@@ -158,6 +158,14 @@ impl<'a, T: Tool> Installation<'a, T> {
         wait_for("the rollout has ended", || self.platform.pods.answer(&name_of("news")));
     }
 
+    /// Removes the last objects from Git.
+    pub(super) fn remove_objects(&self) {
+        self.platform.run("rm mcdns/objects/*/*.yaml");
+        self.push();
+        self.until_healthy();
+        self.platform.pods.until_answer(&name_of("news"), &[HOST]);
+    }
+
     /// Removes the installation, which must keep its data.
     pub(super) fn remove(&self) {
         let host = self.platform.world.host();

@@ -70,6 +70,7 @@ fn argo_cd_installs_operates_and_removes_mcdns() {
 
         installation.operate_beside_git();
         roll_back(&installation);
+        installation.remove_objects();
         installation.remove();
     });
 }
@@ -82,6 +83,7 @@ fn flux_installs_operates_and_removes_mcdns() {
         installation.survive_mistakes();
         installation.operate_beside_git();
         roll_back(&installation);
+        installation.remove_objects();
         installation.remove();
 
         platform.run("cp -R $MCDNS/deploy/kustomize/base kustomize");
