@@ -84,7 +84,7 @@ pub(crate) struct Builder<'a> {
 
 /// Describes what Route 53 does instead of following a field that it has no counterpart for.
 pub(crate) fn added_field_limitation(field: AddedField) -> String {
-    field.static_limitation().unwrap_or_else(|| format!("{}: {NEEDS_MCDNS}", field.path))
+    field.static_limitation().unwrap_or_else(|| format!("{}: {NEEDS_MCDNS}", field.path()))
 }
 
 impl Method {

@@ -64,10 +64,21 @@ macro_rules! formats {
 macro_rules! choices {
     ($($name:ident: $value:ty = $words:expr;)*) => {
         formats! {$(
-            $name: $value = json_schema!({"enum": $words.map(|(word, _)| word)}), |text| parse::word(text, &$words),
+            $name: $value = json_schema!({"enum": $words.iter().map(|(word, _)| word).collect::<Vec<_>>()}),
+                |text| parse::word(text, &$words),
                 |value| $words.iter().find(|(_, known)| known == value).map_or("", |(word, _)| word).to_owned();
         )*}
     };
+}
+
+/// The sources that `sources.discovery.from` can list. The others have sections of their own.
+fn listed_sources() -> Vec<(&'static str, SourceKind)> {
+    let has_section = |source| matches!(source, SourceKind::ClusterSet | SourceKind::Karmada | SourceKind::Nacos);
+    SourceKind::OPTIONAL
+        .iter()
+        .filter(|source| !has_section(**source))
+        .map(|source| (source.as_str(), *source))
+        .collect()
 }
 
 formats! {
@@ -156,10 +167,7 @@ choices! {
     Fallback: EmptyLevels = [("climb", EmptyLevels::Climb), ("omit", EmptyLevels::Omit)];
     NameLevel: &'static str = publish::LEVELS.map(|level| (level, level));
     StatusFilter: StatusEntries = [("all", StatusEntries::All), ("withTargets", StatusEntries::WithTargets)];
-    DiscoverySource: SourceKind = [
-        SourceKind::Labels, SourceKind::Annotations, SourceKind::GatewayRoutes, SourceKind::Istio,
-        SourceKind::OpenShiftRoutes, SourceKind::Traefik, SourceKind::ServiceExports, SourceKind::Flomesh,
-    ].map(|source| (source.as_str(), source));
+    DiscoverySource: SourceKind = listed_sources();
     KarmadaRoute: KarmadaMembers = [
         ("auto", KarmadaMembers::Auto), ("direct", KarmadaMembers::Direct),
         ("proxy", KarmadaMembers::Proxy), ("none", KarmadaMembers::None),

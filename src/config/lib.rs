@@ -25,6 +25,7 @@ mod listeners;
 mod nacos;
 pub mod parse;
 mod probes;
+mod provider;
 mod publish;
 mod schema;
 mod secret_files;
@@ -96,6 +97,8 @@ pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use nacos::{NacosServer, NacosSettings};
 pub use probes::{ProbeSettings, is_vantage_point};
+#[doc(hidden)]
+pub use provider::Provider;
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
 pub use schema::{schema, schema_with};
 pub use self_check::SelfCheckSettings;

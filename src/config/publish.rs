@@ -19,7 +19,7 @@ use mcdns_plan::{ManagerId, PlanOptions, Policy};
 use serde_json::Value;
 
 use super::{
-    Settings,
+    Provider, Settings,
     field::Field,
     formats::{Format as _, NameLevel, PublishPolicy},
     layers::{Layers, Origin, Setting, join},
@@ -95,7 +95,7 @@ impl Settings {
         if let Some(zones) = &self.installed_provider_zones {
             return zones.clone();
         }
-        let entries = || self.publish.value.to.iter().filter(|entry| entry.provider.word != "memory");
+        let entries = || self.publish.value.to.iter().filter(|entry| entry.provider.kind() != Some(Provider::Memory));
         let is_provider_zone = |zone: &&OwnerName| {
             let own = || entries().filter(|entry| entry.zones.contains(zone));
             let delegates = |entry: &DestinationSettings| {
@@ -116,7 +116,7 @@ impl Settings {
         let entries = &self.publish.value.to;
         let is_geolocated = |zone: &&OwnerName| {
             let mut own = entries.iter().filter(|entry| entry.zones.contains(zone));
-            own.all(|entry| entry.provider.word == "route53" && !self.is_dry_run(&entry.name))
+            own.all(|entry| entry.provider.kind() == Some(Provider::Route53) && !self.is_dry_run(&entry.name))
         };
         entries.iter().flat_map(|entry| &entry.zones).filter(is_geolocated).cloned().collect_btree()
     }
@@ -126,7 +126,7 @@ impl Settings {
     pub fn route53_zones(&self) -> Vec<(OwnerName, Option<String>)> {
         let mut zones = Vec::new();
         for entry in &self.publish.value.to {
-            if entry.provider.word == "route53" && !self.is_dry_run(&entry.name) {
+            if entry.provider.kind() == Some(Provider::Route53) && !self.is_dry_run(&entry.name) {
                 let view = self.publisher_view(&entry.name).map(str::to_owned);
                 zones.extend(entry.zones.iter().map(|zone| (zone.clone(), view.clone())));
             }
@@ -161,6 +161,14 @@ pub struct ProviderSection {
     pub line: u32,
     /// Line and column of each of its keys.
     pub places: BTreeMap<String, (u32, u32)>,
+}
+
+impl ProviderSection {
+    /// The provider; `None` only in a section that another program has constructed.
+    #[doc(hidden)]
+    pub fn kind(&self) -> Option<Provider> {
+        Provider::ALL.iter().copied().find(|provider| provider.as_str() == self.word)
+    }
 }
 
 impl PartialEq for ProviderSection {
@@ -233,9 +241,11 @@ fn read_destination(
     let levels = read_levels(layers, entry);
     let empty_levels = layers.file_value(&entry.empty_levels);
     let (provider, options) = (read_provider(layers, entry)?, PlanOptions { policy, adopt });
-    if !delegate.is_empty() && !matches!(provider.word, "route53" | "rfc2136") {
+    if !delegate.is_empty() && !provider.kind().is_some_and(Provider::can_delegate) {
         let message = format!("is not supported by the provider {}", provider.word);
-        layers.refuse(&entry.delegate, &message, "delegate in an entry with route53 or rfc2136");
+        let able: Vec<_> =
+            Provider::ALL.iter().copied().filter(|one| one.can_delegate()).map(Provider::as_str).collect();
+        layers.refuse(&entry.delegate, &message, &format!("delegate in an entry with {}", able.join(" or ")));
         return None;
     }
     let has_work = !zones.is_empty() || !delegate.is_empty();
@@ -280,16 +290,18 @@ fn show(layers: &mut Layers<'_>, path: &str, node: &Node) {
 }
 
 fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Option<ProviderSection> {
-    let fields = [
-        (&entry.etcd, "etcd"),
-        (&entry.route53, "route53"),
-        (&entry.rfc2136, "rfc2136"),
-        (&entry.webhook, "webhook"),
-        (&entry.memory, "memory"),
-    ];
-    let mut found = fields.into_iter().filter_map(|(field, word)| Some((field, word, layers.node(field)?)));
+    let section = |provider| match provider {
+        Provider::Etcd => &entry.etcd,
+        Provider::Route53 => &entry.route53,
+        Provider::Rfc2136 => &entry.rfc2136,
+        Provider::Webhook => &entry.webhook,
+        Provider::Memory => &entry.memory,
+    };
+    let fields = Provider::ALL.iter().map(|provider| (section(*provider), provider.as_str()));
+    let mut found = fields.clone().filter_map(|(field, word)| Some((field, word, layers.node(field)?)));
     let Some((field, word, node)) = found.next() else {
-        layers.refuse(entry, "names no provider", &format!("add one of {}", fields.map(|(_, word)| word).join(", ")));
+        let words: Vec<_> = fields.map(|(_, word)| word).collect();
+        layers.refuse(entry, "names no provider", &format!("add one of {}", words.join(", ")));
         return None;
     };
     if let Some((second, ..)) = found.next() {

@@ -20,6 +20,7 @@ pub mod holders;
 mod identity;
 mod interner;
 mod inventories;
+mod named_enum;
 mod objects;
 pub mod proxy;
 pub mod redact;
@@ -38,7 +39,8 @@ pub mod zone_serial;
 
 pub use identity::{
     ClusterName, EndpointFamily, EndpointId, Inventory, NamespacedName, ObjectKey, ObjectRef, Origin, RecordId,
-    RecordKey, RecordKind, Requester, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
+    RecordKey, RecordKind, ReportField, Requester, ResourceKind, RouteKind, Scope, Timestamp, WorkloadKind,
+    WorkloadRef,
 };
 pub use interner::Interner;
 pub use inventories::Inventories;

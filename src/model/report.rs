@@ -25,29 +25,6 @@ pub const DISCOVERY_CONDITION: &str = "Discovery";
 /// it.
 pub const TRAFFIC_CONDITION: &str = "TrafficManagement";
 
-/// The kinds whose objects give exports or list clusters, each with its name in a report.
-pub const REPORTED_KINDS: &[(ResourceKind, &str)] = &[
-    (ResourceKind::DiscoveredService, "Service"),
-    (ResourceKind::DiscoveredIngress, "Ingress"),
-    (ResourceKind::HttpRoute, "HTTPRoute"),
-    (ResourceKind::GrpcRoute, "GRPCRoute"),
-    (ResourceKind::TlsRoute, "TLSRoute"),
-    (ResourceKind::VirtualService, "VirtualService"),
-    (ResourceKind::OpenShiftRoute, "Route"),
-    (ResourceKind::IngressRoute, "IngressRoute"),
-    (ResourceKind::ServiceExport, "ServiceExport"),
-    (ResourceKind::KarmadaBinding, "ResourceBinding"),
-    (ResourceKind::KarmadaCluster, "Karmada Cluster"),
-    (ResourceKind::ArgoCluster, "Argo CD Secret"),
-    (ResourceKind::FlomeshCluster, "Flomesh Cluster"),
-    (ResourceKind::FlomeshExport, "Flomesh ServiceExport"),
-    (ResourceKind::FlomeshImport, "Flomesh ServiceImport"),
-    (ResourceKind::FlomeshPolicy, "GlobalTrafficPolicy"),
-    (ResourceKind::NacosService, "Nacos service"),
-    (ResourceKind::Service, "record Service"),
-    (ResourceKind::Ingress, "record Ingress"),
-];
-
 /// The longest name in the report of an agent, in bytes. Servers repeat these names in their own reports.
 const MAX_AGENT_NAME: usize = 1024;
 
@@ -83,7 +60,7 @@ pub enum ListState {
 /// The lists that one source reads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lists {
-    /// The state of each list of a kind in [`REPORTED_KINDS`].
+    /// The state of each list of a [reported](ResourceKind::report_field) kind.
     pub states: BTreeMap<ListId, ListState>,
     /// The source reads no member, and takes every list that it does not mention from the report.
     pub is_host_only: bool,
@@ -206,50 +183,12 @@ impl ListId {
         let inventory = if let Resource::Cluster(fact) = &cluster.resource { fact.inventory } else { None };
         Self { scope: Scope::Host, kind: inventory.map_or(ResourceKind::Cluster, crate::Inventory::kind) }
     }
-
-    /// Returns the kinds in the same cluster that must have been read before the objects of this list can be judged.
-    pub fn inputs(&self) -> &'static [ResourceKind] {
-        use ResourceKind as Kind;
-        match self.kind {
-            Kind::Service => &[Kind::EndpointSlice],
-            Kind::DiscoveredService => &[Kind::DiscoveredSlice, Kind::NodeAddresses],
-            Kind::DiscoveredIngress
-            | Kind::ServiceExport
-            | Kind::FlomeshExport
-            | Kind::OpenShiftRoute
-            | Kind::IngressRoute => &[Kind::DiscoveredService, Kind::DiscoveredSlice],
-            Kind::HttpRoute | Kind::GrpcRoute | Kind::TlsRoute => {
-                &[Kind::Gateway, Kind::ListenerSet, Kind::Namespace, Kind::DiscoveredService, Kind::DiscoveredSlice]
-            }
-            Kind::VirtualService => &[
-                Kind::IstioGateway,
-                Kind::IstioService,
-                Kind::DiscoveredIngress,
-                Kind::DiscoveredService,
-                Kind::DiscoveredSlice,
-            ],
-            Kind::KarmadaBinding => {
-                &[Kind::KarmadaService, Kind::KarmadaIngress, Kind::KarmadaDeployment, Kind::KarmadaStatefulSet]
-            }
-            _ => &[],
-        }
-    }
 }
 
 impl ResourceKind {
     /// Whether its entries exist only for record objects to refer to. Only a linked site reports such entries.
     pub fn is_for_records(self) -> bool {
         matches!(self, Self::Member | Self::Service | Self::Ingress)
-    }
-
-    /// Returns its name in a report; `None` if its objects are not reported.
-    pub fn reported_name(self) -> Option<&'static str> {
-        REPORTED_KINDS.iter().find(|(kind, _)| *kind == self).map(|(_, name)| *name)
-    }
-
-    /// The inverse of [`ResourceKind::reported_name`].
-    pub fn from_reported_name(text: &str) -> Option<Self> {
-        REPORTED_KINDS.iter().find(|(_, name)| *name == text).map(|(kind, _)| *kind)
     }
 }
 

@@ -1,16 +1,17 @@
-//! Version 1 of the format in which keys and objects are stored. It is the JSON of the *released* types in `compat`,
-//! which earlier versions of the library published.
+//! Version 1 of the format in which keys and objects are stored.
 //!
 //! The state directory and the `ConfigMap` of holds use it. Replicas of different releases share that `ConfigMap`, and a
 //! rollback reads both, so the format does not follow the types of the program. It only gains optional fields, which
 //! older releases ignore.
 //!
-//! A replica that could not read a held deletion would delete the names. A new kind of resource therefore needs a row
-//! in `compat/extension.rs`, which wraps it in an envelope that older releases store unchanged.
+//! A replica that could not read a held deletion would delete the names. A new kind of resource is therefore wrapped in an
+//! envelope, which older releases store unchanged.
 
-#![allow(deprecated, reason = "the stored format consists of the released types")]
+#![allow(deprecated, reason = "this module converts to the stored types")]
 
 mod policy;
+#[cfg_attr(clippy, deprecated = "outside `stored`, the program uses only the successors")]
+pub(crate) mod v1;
 
 use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc, time::Duration};
 
@@ -21,7 +22,6 @@ use self::policy::PolicyAdditions;
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
-    compat,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, NodeObject, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
     traffic::{HealthView, PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus},
@@ -44,7 +44,7 @@ macro_rules! stored_as {
     )+};
 }
 
-stored_as!(ObjectKey => compat::ObjectKey, Observation => StoredObservation, RecordId => RecordKey);
+stored_as!(ObjectKey => v1::ObjectKey, Observation => StoredObservation, RecordId => RecordKey);
 
 #[derive(Serialize, Deserialize)]
 struct StoredObservation {
@@ -57,7 +57,7 @@ struct StoredObservation {
 /// Linked sites compare hashes of its JSON. So the order of the fields is fixed, and a new field is omitted while unset.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StoredObject {
-    fact: compat::Fact,
+    fact: v1::Fact,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     created: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -337,7 +337,7 @@ impl From<&Object> for StoredObject {
 /// TrafficPolicies and Drains, so only the keys in the hold distinguish them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct HoldKind(compat::Kind);
+pub struct HoldKind(v1::Kind);
 
 impl HoldKind {
     /// Returns the kind of the objects in a hold, given one of their keys.
@@ -354,7 +354,7 @@ impl From<ResourceKind> for HoldKind {
 
 /// Returns a value that sorts keys as they are stored.
 pub fn order(key: &ObjectKey) -> impl Ord + use<> {
-    compat::ObjectKey::from(key)
+    v1::ObjectKey::from(key)
 }
 
 /// Returns the lines from which the checksum of a hold is computed. Every release must arrive at the same checksum.
@@ -363,7 +363,7 @@ pub fn checksum_lines(keys: &BTreeSet<ObjectKey>) -> impl Iterator<Item = String
     keys.sort_by_cached_key(|key| order(key));
     keys.into_iter().map(|key| {
         // A Service that is read for record objects and for discovery has two keys with the same text.
-        let kind = compat::ExtensionKind::of_successor(key.kind).filter(|kind| kind.is_discovered());
-        format!("{key}{}", kind.map_or("", compat::ExtensionKind::family))
+        let family = if key.kind.is_discovered() { key.kind.family() } else { None };
+        format!("{key}{}", family.unwrap_or_default())
     })
 }

@@ -12,8 +12,8 @@
 //! A change is *held* if it is part of a mass deletion that an operator must confirm, and *quarantined* if the provider
 //! has refused it.
 //!
-//! To add a provider, start a new crate from `providers/memory`. Add its settings to `src/config`, and its constructor
-//! to `src/cli/commands/publishers.rs`.
+//! To add a provider, copy `providers/memory`, add it to `src/config/provider.rs`, and follow the compiler. Read the hidden
+//! methods of [`Publisher`] too.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 

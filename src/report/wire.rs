@@ -25,7 +25,7 @@ use flate2::Compression;
 use mcdns_api::report::SiteReportSpec;
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId,
-    Resource, ResourceKind, Routing, Scope, Timestamp, WorkloadKind, WorkloadRef,
+    ReportField, Resource, ResourceKind, Routing, Scope, Timestamp, WorkloadKind, WorkloadRef,
     check::shorten,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::{Annotated, ProviderAnnotations, SourceKind},
@@ -51,21 +51,9 @@ pub(crate) const MAX_DATA: usize = 768 << 10;
 /// The maximum number of shards in a report.
 pub(crate) const MAX_SHARDS: usize = 1024;
 
-/// These kinds are stored in `routes` instead of `objects`. An older release that finds an unknown kind in `objects`
-/// rejects the whole report, and would withdraw all clusters of the reporting site.
-const ROUTER_KINDS: [ResourceKind; 3] =
-    [ResourceKind::VirtualService, ResourceKind::OpenShiftRoute, ResourceKind::IngressRoute];
-/// The values of [`Export::field`]. The first is the default.
-const FIELDS: [&str; 8] = [
-    "metadata.name",
-    "metadata.annotations",
-    "spec.hostnames",
-    "spec.rules[].host",
-    "spec.hosts",
-    "spec.host",
-    "spec.routes[].match",
-    mcdns_model::discovery::HOSTNAME_FIELD,
-];
+/// The values of [`Export::field`] other than the hosts of routes. The first is the default.
+const FIELDS: [&str; 4] =
+    ["metadata.name", "metadata.annotations", "spec.rules[].host", mcdns_model::discovery::HOSTNAME_FIELD];
 const STATES: [(ListState, &str); 3] =
     [(ListState::Current, "current"), (ListState::Stale, "stale"), (ListState::Unread, "unread")];
 
@@ -122,7 +110,7 @@ struct WireScope {
 struct WireShard {
     clusters: Vec<WireCluster>,
     objects: Vec<WireObject>,
-    /// The objects of [`ROUTER_KINDS`].
+    /// The objects of [`ReportField::Routes`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     routes: Vec<WireObject>,
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
@@ -502,10 +490,12 @@ impl WireShard {
     fn push(&mut self, key: &ObjectKey, entry: &Entry) {
         match entry {
             Entry::Cluster(object) => self.clusters.extend(WireCluster::new(key, object)),
-            Entry::Exporter(exporter) if ROUTER_KINDS.contains(&key.kind) => {
-                self.routes.extend(WireObject::new(key, exporter));
-            }
-            Entry::Exporter(exporter) => self.objects.extend(WireObject::new(key, exporter)),
+            Entry::Exporter(exporter) => match key.kind.report_field() {
+                Some(ReportField::Routes) => self.routes.extend(WireObject::new(key, exporter)),
+                Some(ReportField::Objects | ReportField::Clusters | ReportField::Backends) | None => {
+                    self.objects.extend(WireObject::new(key, exporter));
+                }
+            },
             Entry::Member(networks) => self.members.extend(member(&key.scope).map(|name| (name, networks.clone()))),
             Entry::Backend(backend) => self.backends.extend(WireBackend::new(key, backend)),
         }
@@ -722,6 +712,7 @@ impl WireExport {
 
     fn decode(self) -> Option<(RecordId, Export)> {
         let outside = |WireOutside { region, availability_zone }| Box::new(Outside { region, availability_zone });
+        let mut fields = FIELDS.into_iter().chain(ResourceKind::routes().map(|(_, route)| route.host_field));
         let source = SourceKind::OPTIONAL.iter().copied().find(|source| source.as_str() == self.source)?;
         let export = Export {
             source,
@@ -733,7 +724,7 @@ impl WireExport {
             allows_unready: self.allows_unready,
             is_placed: !self.not_placed,
             ttl: self.ttl,
-            field: FIELDS.into_iter().find(|field| *field == self.field).unwrap_or(FIELDS[0]),
+            field: fields.find(|field| *field == self.field).unwrap_or(FIELDS[0]),
             weight: self.weight,
             views: self.views,
             outside: self.outside.map(outside),

@@ -14,7 +14,7 @@ use mcdns_model::{
     collections::SortedMap,
     report::SiteReport,
     site::{SiteName, StatementKey, Statements},
-    traffic::{Policy, failback::FailbackReport},
+    traffic::{AddedField, Policy, failback::FailbackReport},
 };
 
 use crate::{EngineChanges, Roster};
@@ -61,10 +61,10 @@ impl SharedFailbacks {
             if header.policy_schema < Some(Policy::SCHEMA) {
                 contacts.outdated.insert(site.clone(), header.policy_schema);
             }
-            // A header without `policy_schema` comes from an mcdns release that makes no failback statements. After a
+            // A release without manual failback makes no failback statements. After a
             // rollback to it, old statements may remain, because a report is stored in pieces and only changed pieces
             // are rewritten. Such a site therefore does not count as in contact.
-            if header.policy_schema.is_some() && peer.is_in_contact() && header.is_complete {
+            if AddedField::Failback.is_in(header.policy_schema) && peer.is_in_contact() && header.is_complete {
                 contacts.in_contact.insert(site.clone());
             }
         }

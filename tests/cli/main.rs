@@ -5,6 +5,7 @@ mod api;
 mod aws_access;
 mod chart_schema;
 mod conformance;
+mod declarations;
 mod demo;
 mod drains;
 mod durability;

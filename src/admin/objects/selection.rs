@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use mcdns_config::Settings;
 use mcdns_model::{
-    LabelSelector, WorkloadKind, WorkloadRef,
+    LabelSelector, ResourceKind, WorkloadKind, WorkloadRef,
     check::{nearest, shorten},
     collections::CollectBTree as _,
     discovery::{DiscoveryOptions, HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
@@ -115,13 +115,8 @@ fn is_external_dns_hostname(key: &str) -> bool {
 }
 
 fn route_source(kind: WorkloadKind) -> Option<SourceKind> {
-    match kind {
-        WorkloadKind::Service | WorkloadKind::Ingress => None,
-        WorkloadKind::VirtualService => Some(SourceKind::Istio),
-        WorkloadKind::OpenShiftRoute => Some(SourceKind::OpenShiftRoutes),
-        WorkloadKind::IngressRoute => Some(SourceKind::Traefik),
-        _ => Some(SourceKind::GatewayRoutes),
-    }
+    let (_, route) = ResourceKind::routes().find(|(other, _)| other.workload_kind() == Some(kind))?;
+    Some(route.source)
 }
 
 /// Converts labels or annotations to strings. In a file, a value may be an unquoted number or boolean.

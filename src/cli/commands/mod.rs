@@ -103,12 +103,7 @@ impl CommandLine {
                 written.map(|()| Outcome::Fine).map_err(Into::into)
             }
             Command::Settings(arguments) if arguments.command.schema => {
-                let schema = mcdns_config::schema_with(&[
-                    ("etcd", &mcdns_etcd::SETTINGS_HELP),
-                    ("route53", &mcdns_route53::settings_help()),
-                    ("rfc2136", &mcdns_rfc2136::SETTINGS_HELP),
-                    ("webhook", &mcdns_webhook::settings_help()),
-                ]);
+                let schema = publishers::settings_schema();
                 output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)
             }
             _ => match resolve_settings(self, output) {

@@ -4,6 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use mcdns_config::Provider;
 use mcdns_dns::OwnerName;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
@@ -114,30 +115,43 @@ fn publisher(
     keys: &PublisherKeys,
     all: &Settings,
 ) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
-    match settings.provider.word {
-        "memory" => {
-            let store = Store::new(settings.zones.iter().cloned());
-            Ok(Arc::new(Memory::new(&settings.name, manager.clone(), store)))
+    let DestinationSettings { name, zones, provider: section, .. } = settings;
+    let Some(provider) = section.kind() else {
+        let message = format!("the provider {} is not available in this version", section.word);
+        return Err(vec![SettingError::new("", message)]);
+    };
+    match provider {
+        Provider::Memory => Ok(Arc::new(Memory::new(name, manager.clone(), Store::new(zones.iter().cloned())))),
+        Provider::Etcd => mcdns_etcd::open(name, zones, manager, &section.value),
+        Provider::Route53 => mcdns_route53::open(name, zones, manager, &section.value),
+        Provider::Rfc2136 => {
+            let view = rfc2136_view(all, name);
+            mcdns_rfc2136::publisher(name, zones, manager, &section.value, keys.lookup(), view.as_ref())
         }
-        "etcd" => mcdns_etcd::open(&settings.name, &settings.zones, manager, &settings.provider.value),
-        "route53" => mcdns_route53::open(&settings.name, &settings.zones, manager, &settings.provider.value),
-        "rfc2136" => {
-            let section = &settings.provider.value;
-            let view = rfc2136_view(all, &settings.name);
-            mcdns_rfc2136::publisher(&settings.name, &settings.zones, manager, section, keys.lookup(), view.as_ref())
-        }
-        "webhook" => mcdns_webhook::open(&settings.name, &settings.zones, manager, &settings.provider.value),
-        provider => {
-            Err(vec![SettingError::new("", format!("the provider {provider} is not available in this version"))])
-        }
+        Provider::Webhook => mcdns_webhook::open(name, zones, manager, &section.value),
     }
+}
+
+/// Returns the JSON Schema of the settings, with the keys of each provider.
+pub(super) fn settings_schema() -> serde_json::Value {
+    let route53 = mcdns_route53::settings_help();
+    let webhook = mcdns_webhook::settings_help();
+    let keys = |provider| match provider {
+        Provider::Etcd => Some(&mcdns_etcd::SETTINGS_HELP[..]),
+        Provider::Route53 => Some(&route53[..]),
+        Provider::Rfc2136 => Some(&mcdns_rfc2136::SETTINGS_HELP[..]),
+        Provider::Webhook => Some(&webhook[..]),
+        Provider::Memory => None,
+    };
+    let sections = Provider::ALL.iter().filter_map(|provider| Some((provider.as_str(), keys(*provider)?)));
+    mcdns_config::schema_with(&sections.collect::<Vec<_>>())
 }
 
 fn rfc2136_view<'a>(settings: &'a Settings, publisher: &str) -> Option<mcdns_rfc2136::View<'a>> {
     let name = settings.publisher_view(publisher)?;
     let mut others = Vec::new();
     for other in &settings.publish.value.to {
-        if other.provider.word == "rfc2136" && settings.publisher_view(&other.name) != Some(name) {
+        if other.provider.kind() == Some(Provider::Rfc2136) && settings.publisher_view(&other.name) != Some(name) {
             let parents = settings.delegated_zones(&other.name).iter().map(|zone| parent(zone, &other.zones));
             let apexes: BTreeSet<_> = parents.chain(other.zones.iter().cloned()).collect_btree();
             others.extend(apexes.into_iter().map(|apex| (apex, &other.provider.value)));
@@ -156,23 +170,29 @@ fn neighbours(entries: &[(&DestinationSettings, Arc<dyn Publisher>)], one: &Dest
 
 /// How far the destinations of two entries overlap.
 fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
-    let one = &one.provider;
-    let other = &other.provider;
-    match (one.word, other.word) {
-        ("etcd", "etcd") => mcdns_etcd::overlap(&one.value, &other.value),
-        ("route53", "route53") => mcdns_route53::overlap(&one.value, &other.value),
-        ("rfc2136", "rfc2136") => mcdns_rfc2136::overlap(&one.value, &other.value),
-        ("webhook", "webhook") => mcdns_webhook::overlap(&one.value, &other.value),
-        // Different providers never overlap, and each `memory` entry has its own store.
-        _ => Overlap::Nothing,
-    }
+    let overlap = match shared_provider(one, other) {
+        Some(Provider::Etcd) => mcdns_etcd::overlap,
+        Some(Provider::Route53) => mcdns_route53::overlap,
+        Some(Provider::Rfc2136) => mcdns_rfc2136::overlap,
+        Some(Provider::Webhook) => mcdns_webhook::overlap,
+        // Each `memory` entry has its own store.
+        Some(Provider::Memory) | None => return Overlap::Nothing,
+    };
+    overlap(&one.provider.value, &other.provider.value)
+}
+
+fn shared_provider(one: &DestinationSettings, other: &DestinationSettings) -> Option<Provider> {
+    one.provider.kind().filter(|provider| other.provider.kind() == Some(*provider))
 }
 
 /// Describes the conflict if two entries write the same names. They share an owner ID (`publish.manager`), so each
 /// would delete the other's records.
 fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<SettingError> {
     let same_place = overlap(earlier, one) == Overlap::All;
-    let within = |a: &OwnerName, b: &OwnerName| if one.provider.word == "etcd" { a.is_at_or_below(b) } else { a == b };
+    let within = match one.provider.kind()? {
+        Provider::Etcd => OwnerName::is_at_or_below,
+        Provider::Route53 | Provider::Rfc2136 | Provider::Webhook | Provider::Memory => OwnerName::eq,
+    };
     let mut pairs = earlier.zones.iter().flat_map(|theirs| one.zones.iter().map(move |ours| (theirs, ours)));
     let (a, b) = pairs.find(|(a, b)| same_place && (within(a, b) || within(b, a)))?;
     Some(SettingError::new(
@@ -189,12 +209,14 @@ fn view_conflict(
     one: &DestinationSettings,
 ) -> Option<SettingError> {
     let zone = one.zones.iter().find(|zone| earlier.zones.contains(zone))?;
-    let (is_shared, help) = match (earlier.provider.word, one.provider.word) {
-        ("route53", "route53") => (
+    let (is_shared, help) = match shared_provider(earlier, one)? {
+        Provider::Route53 => (
             mcdns_route53::may_share_zone(&earlier.provider.value, &one.provider.value),
             "set zoneType or zoneIds in both entries, to different values",
         ),
-        _ => (overlap(earlier, one) == Overlap::All, "give each view its own destination"),
+        Provider::Etcd | Provider::Rfc2136 | Provider::Webhook | Provider::Memory => {
+            (overlap(earlier, one) == Overlap::All, "give each view its own destination")
+        }
     };
     (is_shared && settings.publisher_view(&earlier.name) != settings.publisher_view(&one.name)).then(|| {
         SettingError::new("", format!("`{}` has another view, and may publish {zone} to the same place", earlier.name))

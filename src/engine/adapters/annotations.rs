@@ -215,3 +215,17 @@ pub(super) fn warning(reason: Reason, key: &str, message: String) -> Diagnostic 
     let finding = Diagnostic::new(reason, message).field(format!("metadata.annotations[{key}]"));
     finding.with_severity(Severity::Warning)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mcdns_model::discovery::SourceKind;
+
+    #[test]
+    fn the_help_for_target_names_every_route_that_takes_it() {
+        let (_, objects) = KEYS.iter().find(|(key, _)| *key == "target").unwrap();
+        for (_, route) in ResourceKind::routes().filter(|(_, route)| route.source != SourceKind::GatewayRoutes) {
+            assert!(objects.contains(route.label), "add {} to KEYS", route.label);
+        }
+    }
+}

@@ -7,7 +7,6 @@ mod history;
 mod parents;
 
 use mcdns_model::{
-    WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
     collections::SortedMap,
     discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Listener, Parent, Route, SourceKind},
@@ -46,7 +45,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &GatewayObject) {
 }
 
 fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotations: &Annotations) {
-    let (Some(cluster), Some(kind)) = (view.member(), WorkloadKind::parse(view.key.kind.as_str())) else { return };
+    let (Some(cluster), Some(kind)) = (view.member(), view.key.kind.workload_kind()) else { return };
     let (uses_spec, annotated) = view.host_sources(annotations, "gateway-hostname-source");
     // How each host is served, and the ports of its listeners.
     let mut hosts: SortedMap<String, (Served<'_>, Vec<u32>)> = SortedMap::new();

@@ -11,7 +11,7 @@ use mcdns_model::{
     NamespacedName, ResourceKind,
     check::{Diagnostic, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    discovery::{IstioRule, RouterFact, RouterObject, SourceKind, VirtualService},
+    discovery::{IstioRule, RouterFact, RouterObject, VirtualService},
 };
 
 use self::parent::Parent;
@@ -21,22 +21,20 @@ use super::{
     view::View,
 };
 
-const FIELD: &str = "spec.hosts";
-
 pub(super) fn check_gateway(view: &mut View<'_>, object: &RouterObject) {
     view.report_ignored(&object.annotations, &["target", "ingress"]);
     view.report_mislabelled(&object.mislabelled);
 }
 
 pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &VirtualService) {
-    if !view.reads_route(SourceKind::Istio, object) {
+    if !view.reads_route(object) {
         return;
     }
     let wanted = &route.hosts | &object.annotations.hosts("hostname");
     let targets = object.annotations.targets();
     if wanted.is_empty() {
         if !route.gateways.is_empty() {
-            view.report_no_hosts(FIELD);
+            view.report_no_hosts();
         }
         return;
     }
@@ -73,10 +71,10 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
         } else if serving.is_empty() && !parents.is_empty() {
             let message = format!("{} is omitted: no server of the route's Gateways admits it", shorten(&host));
             let help = "add the host to spec.servers[].hosts of a Gateway, for the namespace of the route";
-            view.report(Diagnostic::new(Reason::HostWithoutListener, message).field(FIELD).help(help));
+            view.report(Diagnostic::new(Reason::HostWithoutListener, message).field(view.host_field()).help(help));
         }
     }
-    view.export_route(SourceKind::Istio, object, FIELD, hosts);
+    view.export_route(object, hosts);
 }
 
 /// Replaces each wildcard that no Gateway serves as a whole with the Gateways' hosts that it covers.

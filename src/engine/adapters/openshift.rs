@@ -5,13 +5,13 @@
 use mcdns_model::{
     NamespacedName, Timestamp,
     check::{Diagnostic, Reason, Severity, shorten, suggestion},
-    discovery::{OpenShiftRoute, ROUTER_ANNOTATION, RouterFact, RouterObject, RouterVerdict, SourceKind, targets},
+    discovery::{OpenShiftRoute, ROUTER_ANNOTATION, RouterFact, RouterObject, RouterVerdict, targets},
 };
 
 use super::{route::Served, view::View};
 
 pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShiftRoute) {
-    if !view.reads_route(SourceKind::OpenShiftRoutes, object) {
+    if !view.reads_route(object) {
         return;
     }
     let verdicts: Vec<_> =
@@ -49,7 +49,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
         hosts.extend(names.into_iter().map(|host| (host, served.clone())));
     }
     report_verdicts(view, route);
-    view.export_route(SourceKind::OpenShiftRoutes, object, "spec.host", hosts);
+    view.export_route(object, hosts);
 }
 
 /// Keeps only the router that the Route's annotation names. Without that annotation, reports if the routers have

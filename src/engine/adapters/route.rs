@@ -4,7 +4,7 @@
 //! and its count of ready endpoints in its cluster.
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, Timestamp, WorkloadKind,
+    ClusterName, LoadBalancerItem, RouteKind, Timestamp,
     check::{Diagnostic, Reason, Severity},
     collections::SortedSet,
     discovery::{RouterObject, SourceKind},
@@ -37,8 +37,9 @@ impl Served<'_> {
 impl View<'_> {
     /// Whether mcdns publishes a route of Istio, OpenShift or Traefik. If so, reports the annotations that have no
     /// effect.
-    pub(super) fn reads_route(&mut self, source: SourceKind, route: &RouterObject) -> bool {
-        let is_read = self.options.has(source) && !route.annotations.is_excluded();
+    pub(super) fn reads_route(&mut self, route: &RouterObject) -> bool {
+        let is_enabled = self.key.kind.route().is_some_and(|kind| self.options.has(kind.source));
+        let is_read = is_enabled && !route.annotations.is_excluded();
         if is_read {
             self.report_ignored(&route.annotations, &["hostname", "target", "ttl", "controller"]);
             self.report_mislabelled(&route.mislabelled);
@@ -49,22 +50,24 @@ impl View<'_> {
         is_read
     }
 
-    /// Exports the hosts of such a route, with its annotated targets and TTL. `field` is the field that findings name
-    /// for the hosts that do not come from an annotation.
+    pub(super) fn host_field(&self) -> &'static str {
+        self.key.kind.route().map_or("spec", |route| route.host_field)
+    }
+
+    /// Exports the hosts of such a route, with its annotated targets and TTL.
     pub(super) fn export_route<'r>(
         &mut self,
-        source: SourceKind,
         route: &RouterObject,
-        field: &'static str,
         hosts: impl IntoIterator<Item = (String, Served<'r>)>,
     ) {
-        let (Some(cluster), Some(kind)) = (self.member(), WorkloadKind::parse(self.key.kind.as_str())) else { return };
+        let (Some(cluster), Some(kind)) = (self.member(), self.key.kind.workload_kind()) else { return };
+        let Some(&RouteKind { source, host_field, .. }) = self.key.kind.route() else { return };
         let workload = self.workload(kind);
         let ttl = self.ttl(&route.annotations);
         let annotated = route.annotations.hosts("hostname");
         for (host, mut served) in hosts {
             served.forwarding.path.is_challenge = route.is_challenge;
-            let field = if annotated.contains(&host) { "metadata.annotations" } else { field };
+            let field = if annotated.contains(&host) { "metadata.annotations" } else { host_field };
             let export = served.into_export(source, cluster, route.allows_unready);
             self.export_host(&workload, &host, Export { ttl, field, ..with_targets(export, &route.annotations) });
         }
@@ -81,10 +84,10 @@ impl View<'_> {
         is_kept
     }
 
-    pub(super) fn report_no_hosts(&mut self, field: &str) {
+    pub(super) fn report_no_hosts(&mut self) {
         let finding = Diagnostic::new(Reason::NoHosts, "the route has no host name").with_severity(Severity::Info);
         self.report(
-            finding.field(field).help(
+            finding.field(self.host_field()).help(
                 "name its hosts there, or annotate external-dns.kubernetes.io/hostname (or your annotationPrefix)",
             ),
         );

@@ -8,15 +8,13 @@ use mcdns_model::{
     NamespacedName, ResourceKind,
     check::{Diagnostic, Reason, Severity},
     collections::{CollectBTree as _, SortedSet},
-    discovery::{HostMatch, RouteBackends, RouterFact, RouterObject, SourceKind, TraefikRule},
+    discovery::{HostMatch, RouteBackends, RouterFact, RouterObject, TraefikRule},
 };
 
 use super::{backends::RuleTable, references::Reference, route::Served, view::View};
 
-const FIELD: &str = "spec.routes[].match";
-
 pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[TraefikRule]) {
-    if !view.reads_route(SourceKind::Traefik, object) {
+    if !view.reads_route(object) {
         return;
     }
     let mut hosts = object.annotations.hosts("hostname");
@@ -30,7 +28,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     hosts.extend(rules.iter().flat_map(|rule| &rule.hosts).cloned());
     if hosts.is_empty() {
         if object.parents.is_empty() {
-            view.report_no_hosts(FIELD);
+            view.report_no_hosts();
         }
         return;
     }
@@ -67,7 +65,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
         }
         (host, served)
     });
-    view.export_route(SourceKind::Traefik, object, FIELD, served);
+    view.export_route(object, served);
 }
 
 /// Collects the rules of the children of the route that is being processed, at any depth.

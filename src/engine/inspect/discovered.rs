@@ -90,14 +90,11 @@ fn requirement(source: SourceKind, has_levels: bool) -> Option<String> {
             &format!("{}, or such a Service with {HOSTNAME_ANNOTATION}", labelled("an Ingress"))
         }
         (SourceKind::Annotations, false) => "an object with the annotations of external-dns",
-        (SourceKind::GatewayRoutes, false) => "a route that a programmed Gateway has accepted",
-        (SourceKind::Istio, false) => "a VirtualService whose Gateway has an address",
-        (SourceKind::OpenShiftRoutes, false) => "a Route that a router has admitted",
-        (SourceKind::Traefik, false) => "an IngressRoute with an annotated target",
         (SourceKind::ServiceExports | SourceKind::Flomesh, true) => "a valid ServiceExport",
         (SourceKind::Karmada, _) => "an object that Karmada has placed",
         (SourceKind::Nacos, true) => "a service in Nacos",
-        _ => return None,
+        (_, false) => source.route()?.requirement,
+        (_, true) => return None,
     };
     Some(format!("{what} ({})", source.as_str()))
 }

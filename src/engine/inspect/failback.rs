@@ -8,7 +8,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     collections::CollectBTree as _,
     traffic::{
-        Failback, Policy,
+        AddedField, Failback, Policy,
         failback::{Pin, PinEffect, PinStatus},
     },
 };
@@ -265,23 +265,24 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    /// Warns of the linked sites with the oldest release, if it ignores a part of the policy. Manual failback and client
-    /// rules exclude each other, so one finding is enough.
+    /// Warns of the linked sites with the oldest release, about the oldest field of the policy that it lacks.
     pub(super) fn outdated_site_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
         let outdated = &self.traffic.failbacks().sites().outdated;
         let oldest = outdated.values().min()?;
         if self.facts.policy_object(name)?.origin.is_some() {
             return None;
         }
-        let (field, effect) = match (oldest, policy.failover.failback) {
-            (None, Failback::Manual) => ("spec.failover.failback", "fails back by itself"),
-            (None, _) if !policy.client_rules.is_empty() => ("spec.clientRules", "gives every client all pools"),
-            (Some(_), Failback::Manual) => (
-                "spec.failover.pin",
+        let is_manual = policy.failover.failback == Failback::Manual;
+        let effect_without = |field: AddedField| match field {
+            AddedField::Failback => is_manual.then_some("fails back by itself"),
+            AddedField::Resume => None,
+            AddedField::ClientRules => (!policy.client_rules.is_empty()).then_some("gives every client all pools"),
+            AddedField::Pin => is_manual.then_some(
                 "can refuse a person's pin; it also ignores any pin while the pinned object or the policy is missing",
             ),
-            _ => return None,
         };
+        let mut unknown = AddedField::ALL.iter().filter(|field| !field.is_in(*oldest));
+        let (field, effect) = unknown.find_map(|field| Some((field.path(), effect_without(*field)?)))?;
         let sites =
             outdated.iter().filter(|(_, schema)| *schema == oldest).map(|(site, _)| site.clone()).collect_btree();
         let message = format!("site {} runs a release without this field, and {effect}", list(&sites));

@@ -173,12 +173,7 @@ fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<Strin
                 .then_some("an IngressDNSRecord needs no ready backend")?
         }
         (source, true, _) if workload.record_id()?.routed_host().is_some() => {
-            let example = match source {
-                SourceKind::Traefik => "a TraefikService",
-                SourceKind::Istio => "a host outside the cluster",
-                SourceKind::GatewayRoutes | SourceKind::OpenShiftRoutes => "another kind of object",
-                _ => "a resource, a target group",
-            };
+            let example = source.route().map_or("a resource, a target group", |route| route.opaque_backend);
             return Some(format!(
                 "a backend has no endpoints that mcdns can read (such as {example} or an ExternalName Service), or \
                  {UNREADY_ANNOTATION} is set"

@@ -3,7 +3,7 @@
 
 use std::{fmt, ops::Deref, sync::Arc};
 
-use super::{ExtensionKind, Kind, ObjectKey, convert, records::split_name};
+use super::{ExtensionKind, Kind, ObjectKey, convert, split_name};
 use crate::{
     NamespacedName, RecordKey,
     check::{self, Finding},

@@ -1,6 +1,6 @@
 //! Types that earlier versions of the library published (the *released* interface), and that the program has since
 //! replaced. They are kept for compatibility, with conversions to and from their replacements, which are called
-//! *successors*. Only [`stored`](crate::stored) and the `compat` modules of other crates use these types.
+//! *successors*. Only the `compat` modules of other crates use these types.
 
 #![allow(deprecated, reason = "this module implements the released interface")]
 
@@ -10,7 +10,6 @@ mod convert;
 mod extension;
 mod findings;
 mod health;
-mod markers;
 mod objects;
 mod participation;
 mod policies;
@@ -20,6 +19,7 @@ mod records;
 mod tests;
 
 pub use self::{
-    choice::*, clusters::*, convert::*, extension::*, findings::*, health::*, markers::*, objects::*, participation::*,
-    policies::*, pools::*, records::*,
+    choice::*, clusters::*, convert::*, extension::*, findings::*, health::*, objects::*, participation::*,
+    policies::*, pools::*,
 };
+pub use crate::stored::v1::*;

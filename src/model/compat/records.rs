@@ -1,61 +1,12 @@
-//! The methods with a [`RecordKey`] that earlier versions of the library published. They are kept for compatibility;
-//! the program uses `RecordId`.
-//!
-//! A `RecordKey` has no fields for the kind and the host name of a discovered workload, so they are part of its name,
-//! as in `web@HTTPRoute/www.example.com`.
+//! The released methods with a [`RecordKey`]. The program uses `RecordId`.
 
 use std::{fmt, sync::Arc};
 
-use serde::{Deserialize, Serialize};
-
-use super::{ExtensionKind, HealthView, Kind, ObjectKey, TargetRef, TrafficPolicy};
+use super::{ExtensionKind, Kind, ObjectKey, TargetRef, TrafficPolicy, split_name};
 use crate::{
-    NamespacedName, RecordId, RecordKey, RecordKind, Scope, WorkloadKind, WorkloadRef,
-    traffic::{self, Drain, Policy},
+    NamespacedName, RecordId, RecordKey, RecordKind, Scope, WorkloadRef,
+    traffic::{Drain, Policy},
 };
-
-/// What the leader publishes in a policy's status for all replicas to act on.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PolicyStatus {
-    /// One entry for each record that the policy governs.
-    pub records: Vec<RecordHealth>,
-}
-
-/// The leader's verdicts and active tiers for one record.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordHealth {
-    /// The record.
-    pub target: TargetRef,
-    /// Its health according to the leader.
-    pub view: HealthView,
-}
-
-/// Splits the name of a workload's record into the workload's name, its kind and the host.
-pub(super) fn split_name(text: &str) -> Option<(&str, WorkloadKind, Option<&str>)> {
-    let (name, rest) = text.split_once('@')?;
-    let (kind, host) = rest.split_once('/').map_or((rest, None), |(kind, host)| (kind, Some(host)));
-    Some((name, WorkloadKind::parse(kind)?, host))
-}
-
-impl From<&RecordKey> for RecordId {
-    fn from(key: &RecordKey) -> Self {
-        match key.discovered() {
-            Some((workload, host)) => Self::of_workload(&workload, host),
-            None => Self::object(key.kind, key.name.clone()),
-        }
-    }
-}
-
-impl From<&traffic::PolicyStatus> for PolicyStatus {
-    fn from(status: &traffic::PolicyStatus) -> Self {
-        let records = status.records.iter();
-        Self {
-            records: records
-                .map(|one| RecordHealth { target: (&one.record).into(), view: one.view.clone().into() })
-                .collect(),
-        }
-    }
-}
 
 impl RecordKey {
     /// The object key of the record itself.
@@ -112,11 +63,6 @@ impl TargetRef {
     pub fn parts(&self) -> (&'static str, &str, Option<&str>) {
         let (name, host) = split_name(&self.name).map_or((&*self.name, None), |(name, _, host)| (name, host));
         (self.record(&Arc::default()).kind_name(), name, host)
-    }
-
-    pub(super) fn record(&self, namespace: &Arc<str>) -> RecordId {
-        let name = NamespacedName { namespace: namespace.clone(), name: self.name.clone() };
-        (&RecordKey { kind: self.kind, name }).into()
     }
 }
 

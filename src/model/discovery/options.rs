@@ -19,34 +19,40 @@ pub const PUBLISH_LABEL: &str = "mcdns.io/publish";
 /// The label that names the inventory of a cluster that has no KubeFedCluster: `karmada`, `argocd` or `flomesh`.
 pub const INVENTORY_LABEL: &str = "mcdns.io/inventory";
 
-/// A source of discovered names.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum SourceKind {
-    /// Services and Ingresses with [`PUBLISH_LABEL`].
-    Labels,
-    /// The annotations of external-dns.
-    Annotations,
-    /// Routes of the Gateway API.
-    GatewayRoutes,
-    /// ServiceExports of the MCS API.
-    ServiceExports,
-    /// ErieCanal and FSM.
-    Flomesh,
-    /// ServiceImports of the MCS API.
-    ClusterSet,
-    /// Karmada.
-    Karmada,
-    /// Nacos.
-    Nacos,
-    /// The record objects of KubeFed. They are always read, so no setting names this source.
-    KubeFed,
-    /// VirtualService objects of Istio.
-    Istio,
-    /// Routes of OpenShift.
-    OpenShiftRoutes,
-    /// IngressRoute objects of Traefik.
-    Traefik,
+crate::named_enum! {
+    /// A source of discovered names.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    #[non_exhaustive]
+    pub enum SourceKind {
+        /// Services and Ingresses with [`PUBLISH_LABEL`].
+        Labels = "labels",
+        /// The annotations of external-dns.
+        Annotations = "annotations",
+        /// Routes of the Gateway API.
+        GatewayRoutes = "gatewayRoutes",
+        /// ServiceExports of the MCS API.
+        ServiceExports = "serviceExports",
+        /// ErieCanal and FSM.
+        Flomesh = "flomesh",
+        /// ServiceImports of the MCS API.
+        ClusterSet = "clusterSet",
+        /// Karmada.
+        Karmada = "karmada",
+        /// Nacos.
+        Nacos = "nacos",
+        /// The record objects of KubeFed. They are always read, so no setting names this source.
+        KubeFed = "kubefed",
+        /// VirtualService objects of Istio.
+        Istio = "istio",
+        /// Routes of OpenShift.
+        OpenShiftRoutes = "openshiftRoutes",
+        /// IngressRoute objects of Traefik.
+        Traefik = "traefik",
+    }
+    #[doc(hidden)]
+    pub const ALL;
+    /// Its name in the settings.
+    pub const fn as_str;
 }
 
 /// The settings of discovery. By default, nothing is discovered.
@@ -97,24 +103,6 @@ impl SourceKind {
 
     /// The sources that read routes.
     pub const ROUTES: &'static [Self] = &[Self::GatewayRoutes, Self::Istio, Self::OpenShiftRoutes, Self::Traefik];
-
-    /// Its name in the settings.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Labels => "labels",
-            Self::Annotations => "annotations",
-            Self::GatewayRoutes => "gatewayRoutes",
-            Self::ServiceExports => "serviceExports",
-            Self::Flomesh => "flomesh",
-            Self::ClusterSet => "clusterSet",
-            Self::Karmada => "karmada",
-            Self::Nacos => "nacos",
-            Self::KubeFed => "kubefed",
-            Self::Istio => "istio",
-            Self::OpenShiftRoutes => "openshiftRoutes",
-            Self::Traefik => "traefik",
-        }
-    }
 }
 
 impl DiscoveryOptions {

@@ -1,5 +1,14 @@
 //! The kinds of resources. A *resource* is what a source has parsed from an object for one purpose. For example, a
 //! Service can give one resource for record objects and another for discovered names.
+//!
+//! Each kind has one entry below, from which all lists of kinds derive. The order of the entries decides the order of
+//! keys, so never reorder them.
+
+use super::{
+    WorkloadKind,
+    kind_facts::{BACKENDS, Class, Facts, ReportField, RouteKind, added, discovered, gateway_route, original, route},
+};
+use crate::discovery::SourceKind;
 
 /// Distinguishes DNSEndpoints with the same namespace and name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,7 +40,7 @@ impl EndpointFamily {
 }
 
 macro_rules! resource_kinds {
-    ($($(#[doc = $doc:literal])+ $kind:ident $(($data:ty))? = $name:literal,)+) => {
+    ($($(#[doc = $doc:literal])+ $kind:ident $(($data:ty))? = $facts:expr,)+) => {
         /// What a [`Resource`](crate::Resource) describes. One Kubernetes object can give several resources.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum ResourceKind {
@@ -42,176 +51,164 @@ macro_rules! resource_kinds {
             /// All kinds, with one family of DNSEndpoints.
             pub const ALL: &[Self] = &[$(Self::$kind $((<$data>::KubeFed))?),+];
 
-            /// The Kubernetes kind that users know it by.
-            pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$kind { .. } => $name),+ }
+            pub(super) const fn facts(self) -> &'static Facts {
+                match self { $(Self::$kind { .. } => &const { $facts }),+ }
             }
         }
     };
 }
 
-// The predicates below rely on this order.
 resource_kinds! {
     /// A Domain.
-    Domain = "Domain",
+    Domain = original("Domain"),
     /// A member, whether KubeFed or another system such as Karmada lists it.
-    Cluster = "KubeFedCluster",
+    Cluster = original("KubeFedCluster"),
     /// A ServiceDNSRecord.
-    ServiceRecord = "ServiceDNSRecord",
+    ServiceRecord = original("ServiceDNSRecord"),
     /// An IngressDNSRecord.
-    IngressRecord = "IngressDNSRecord",
+    IngressRecord = original("IngressDNSRecord"),
     /// The placement of a FederatedService.
-    ServicePlacement = "FederatedService",
+    ServicePlacement = original("FederatedService"),
     /// The placement of a FederatedIngress.
-    IngressPlacement = "FederatedIngress",
+    IngressPlacement = original("FederatedIngress"),
     /// The load balancers of a Service as the host reports them.
-    ServiceStatus = "FederatedServiceStatus",
+    ServiceStatus = original("FederatedServiceStatus"),
     /// A DNSEndpoint.
-    DnsEndpoint(EndpointFamily) = "DNSEndpoint",
+    DnsEndpoint(EndpointFamily) = original("DNSEndpoint"),
 
     /// The spec of a TrafficPolicy.
-    TrafficPolicy = "TrafficPolicy",
+    TrafficPolicy = added(Class::Traffic, "TrafficPolicy", "mcdns.io/policy"),
     /// The status of a TrafficPolicy. It is a resource of its own, because it stays current while an edit is refused.
-    PolicyStatus = "status of TrafficPolicy",
+    PolicyStatus = added(Class::Companion, "status of TrafficPolicy", "mcdns.io/policy-status"),
     /// The spec of a Drain.
-    Drain = "Drain",
+    Drain = added(Class::Traffic, "Drain", "mcdns.io/drain"),
     /// The status of a Drain.
-    DrainStatus = "status of Drain",
+    DrainStatus = added(Class::Companion, "status of Drain", "mcdns.io/drain-status"),
     /// `status.pools` of a ServiceDNSRecord.
-    ServicePools = "status of ServiceDNSRecord",
+    ServicePools = added(Class::Companion, "status of ServiceDNSRecord", "mcdns.io/service-pools"),
     /// `status.pools` of an IngressDNSRecord.
-    IngressPools = "status of IngressDNSRecord",
+    IngressPools = added(Class::Companion, "status of IngressDNSRecord", "mcdns.io/ingress-pools"),
     /// The Services behind the hosts of an Ingress in a member.
-    IngressBackends = "Ingress",
+    IngressBackends = added(Class::Companion, "Ingress", "mcdns.io/ingress-backends"),
     /// The addresses and pod networks of a Node in a member.
-    NodeNetworks = "Node",
+    NodeNetworks = added(Class::Companion, "Node", "mcdns.io/node-networks"),
     /// `namespaceRules` and `reserveServiceNames` of a Domain.
-    DomainRules = "Domain",
+    DomainRules = added(Class::Companion, "Domain", "mcdns.io/domain-rules"),
     /// The notice that an object was restored from a backup.
-    Restored = "restored",
+    Restored = added(Class::Companion, "restored", "mcdns.io/restored"),
 
     /// A Service, for discovery.
-    DiscoveredService = "Service",
+    DiscoveredService = discovered("Service", "mcdns.io/service")
+        .workload(WorkloadKind::Service)
+        .reported(ReportField::Objects, "Service")
+        .needs(&[Self::DiscoveredSlice, Self::NodeAddresses]),
     /// An EndpointSlice of a local Service, for discovery.
-    DiscoveredSlice = "EndpointSlice",
+    DiscoveredSlice = discovered("EndpointSlice", "mcdns.io/slice"),
     /// An Ingress, for discovery.
-    DiscoveredIngress = "Ingress",
+    DiscoveredIngress = discovered("Ingress", "mcdns.io/ingress")
+        .workload(WorkloadKind::Ingress).reported(ReportField::Objects, "Ingress").needs(BACKENDS),
     /// The addresses of a Node, for discovery.
-    NodeAddresses = "Node",
+    NodeAddresses = discovered("Node", "mcdns.io/node-addresses"),
     /// A Namespace.
-    Namespace = "Namespace",
+    Namespace = discovered("Namespace", "mcdns.io/namespace"),
     /// A Gateway.
-    Gateway = "Gateway",
+    Gateway = discovered("Gateway", "mcdns.io/gateway"),
     /// A ListenerSet.
-    ListenerSet = "ListenerSet",
+    ListenerSet = discovered("ListenerSet", "mcdns.io/listener-set"),
     /// An HTTPRoute.
-    HttpRoute = "HTTPRoute",
+    HttpRoute = gateway_route(WorkloadKind::HttpRoute, "mcdns.io/http-route", "HTTPRoutes"),
     /// A GRPCRoute.
-    GrpcRoute = "GRPCRoute",
+    GrpcRoute = gateway_route(WorkloadKind::GrpcRoute, "mcdns.io/grpc-route", "GRPCRoutes"),
     /// A TLSRoute.
-    TlsRoute = "TLSRoute",
+    TlsRoute = gateway_route(WorkloadKind::TlsRoute, "mcdns.io/tls-route", "TLSRoutes"),
     /// A ServiceExport of the MCS API.
-    ServiceExport = "ServiceExport",
+    ServiceExport = discovered("ServiceExport", "mcdns.io/service-export")
+        .workload(WorkloadKind::Service).reported(ReportField::Objects, "ServiceExport").needs(BACKENDS),
     /// A ServiceImport of the MCS API.
-    ServiceImport = "ServiceImport",
+    ServiceImport = discovered("ServiceImport", "mcdns.io/service-import"),
     /// An EndpointSlice of a ServiceImport.
-    ImportedSlice = "EndpointSlice",
+    ImportedSlice = discovered("EndpointSlice", "mcdns.io/imported-slice"),
     /// Says that the imports of a member and their slices have been listed, even if there are none.
-    ImportsListed = "list of",
+    ImportsListed = discovered("list of", "mcdns.io/imports-listed"),
     /// A ResourceBinding of Karmada.
-    KarmadaBinding = "ResourceBinding",
+    KarmadaBinding = discovered("ResourceBinding", "mcdns.io/karmada-binding")
+        .reported(ReportField::Objects, "ResourceBinding")
+        .needs(&[Self::KarmadaService, Self::KarmadaIngress, Self::KarmadaDeployment, Self::KarmadaStatefulSet]),
     /// The template of a Service in Karmada.
-    KarmadaService = "Service",
+    KarmadaService = discovered("Service", "mcdns.io/karmada-service").workload(WorkloadKind::Service),
     /// The template of an Ingress in Karmada.
-    KarmadaIngress = "Ingress",
+    KarmadaIngress = discovered("Ingress", "mcdns.io/karmada-ingress").workload(WorkloadKind::Ingress),
     /// The template of a Deployment in Karmada.
-    KarmadaDeployment = "Deployment",
+    KarmadaDeployment = discovered("Deployment", "mcdns.io/karmada-deployment"),
     /// The template of a `StatefulSet` in Karmada.
-    KarmadaStatefulSet = "StatefulSet",
+    KarmadaStatefulSet = discovered("StatefulSet", "mcdns.io/karmada-stateful-set"),
     /// A Cluster of Karmada.
-    KarmadaCluster = "Cluster",
+    KarmadaCluster = discovered("Cluster", "mcdns.io/karmada-cluster")
+        .reported(ReportField::Clusters, "Karmada Cluster"),
     /// A cluster Secret of Argo CD.
-    ArgoCluster = "Secret",
+    ArgoCluster = discovered("Secret", "mcdns.io/argocd-cluster").reported(ReportField::Clusters, "Argo CD Secret"),
     /// A Cluster of ErieCanal or FSM.
-    FlomeshCluster = "Cluster",
+    FlomeshCluster = discovered("Cluster", "mcdns.io/flomesh-cluster")
+        .reported(ReportField::Clusters, "Flomesh Cluster"),
     /// The gateway of such a Cluster.
-    FlomeshGateway = "Cluster",
+    FlomeshGateway = discovered("Cluster", "mcdns.io/flomesh-gateway"),
     /// A ServiceExport of ErieCanal or FSM.
-    FlomeshExport = "ServiceExport",
+    FlomeshExport = discovered("ServiceExport", "mcdns.io/flomesh-export")
+        .workload(WorkloadKind::Service).reported(ReportField::Objects, "Flomesh ServiceExport").needs(BACKENDS),
     /// A ServiceImport of ErieCanal or FSM.
-    FlomeshImport = "ServiceImport",
+    FlomeshImport = discovered("ServiceImport", "mcdns.io/flomesh-import")
+        .workload(WorkloadKind::Service).reported(ReportField::Objects, "Flomesh ServiceImport"),
     /// A GlobalTrafficPolicy.
-    FlomeshPolicy = "GlobalTrafficPolicy",
+    FlomeshPolicy = discovered("GlobalTrafficPolicy", "mcdns.io/flomesh-policy")
+        .reported(ReportField::Objects, "GlobalTrafficPolicy"),
     /// A service in Nacos.
-    NacosService = "Nacos service",
+    NacosService = discovered("Nacos service", "mcdns.io/nacos-service")
+        .reported(ReportField::Objects, "Nacos service"),
     /// A VirtualService of Istio.
-    VirtualService = "VirtualService",
+    VirtualService = route(WorkloadKind::VirtualService, "mcdns.io/virtual-service", ReportField::Routes, RouteKind {
+        source: SourceKind::Istio,
+        host_field: "spec.hosts",
+        label: "Istio",
+        requirement: "a VirtualService whose Gateway has an address",
+        opaque_backend: "a host outside the cluster",
+    }).needs(&[
+        Self::IstioGateway, Self::IstioService, Self::DiscoveredIngress, Self::DiscoveredService, Self::DiscoveredSlice,
+    ]),
     /// A Gateway of Istio.
-    IstioGateway = "Gateway",
+    IstioGateway = discovered("Gateway", "mcdns.io/istio-gateway"),
     /// A Service that may expose a Gateway of Istio.
-    IstioService = "Service",
+    IstioService = discovered("Service", "mcdns.io/istio-service"),
     /// A Route of OpenShift.
-    OpenShiftRoute = "Route",
+    OpenShiftRoute = route(WorkloadKind::OpenShiftRoute, "mcdns.io/openshift-route", ReportField::Routes, RouteKind {
+        source: SourceKind::OpenShiftRoutes,
+        host_field: "spec.host",
+        label: "OpenShift",
+        requirement: "a Route that a router has admitted",
+        opaque_backend: "another kind of object",
+    }),
     /// An IngressRoute of Traefik.
-    IngressRoute = "IngressRoute",
+    IngressRoute = route(WorkloadKind::IngressRoute, "mcdns.io/ingress-route", ReportField::Routes, RouteKind {
+        source: SourceKind::Traefik,
+        host_field: "spec.routes[].match",
+        label: "Traefik",
+        requirement: "an IngressRoute with an annotated target",
+        opaque_backend: "a TraefikService",
+    }),
 
     /// Says that the objects of a member have been listed, even if there are none. It has no name.
-    Member = "member",
+    Member = original("member"),
     /// A Service, for record objects.
-    Service = "Service",
+    Service = original("Service").reported(ReportField::Backends, "record Service").needs(&[Self::EndpointSlice]),
     /// An EndpointSlice, for record objects.
-    EndpointSlice = "EndpointSlice",
+    EndpointSlice = original("EndpointSlice"),
     /// An Endpoints object.
-    Endpoints = "Endpoints",
+    Endpoints = original("Endpoints"),
     /// An Ingress, for record objects.
-    Ingress = "Ingress",
+    Ingress = original("Ingress").reported(ReportField::Backends, "record Ingress"),
     /// The topology labels of a Node.
-    Node = "Node",
+    Node = original("Node"),
     /// The addresses of a host name. Its key has [`Scope::World`](super::Scope::World).
-    HostAddresses = "host name",
+    HostAddresses = original("host name"),
     /// The load balancers in the status of an IngressDNSRecord, for servers that read no member.
-    IngressStatus = "status of IngressDNSRecord",
-}
-
-impl ResourceKind {
-    /// Whether it modifies other objects, and gives no names by itself.
-    pub fn is_attached(self) -> bool {
-        (Self::TrafficPolicy..=Self::Restored).contains(&self)
-    }
-
-    /// Whether it is a TrafficPolicy or a Drain.
-    pub fn is_traffic(self) -> bool {
-        matches!(self, Self::TrafficPolicy | Self::Drain)
-    }
-
-    /// Whether it is an additional resource that is read from the same Kubernetes object as another, such as its
-    /// status.
-    pub fn is_companion(self) -> bool {
-        self.is_attached() && !self.is_traffic()
-    }
-
-    /// Whether it is discovered, and its annotations apply to the names of a workload.
-    pub fn asks_for_names(self) -> bool {
-        matches!(
-            self,
-            Self::DiscoveredService
-                | Self::DiscoveredIngress
-                | Self::HttpRoute
-                | Self::GrpcRoute
-                | Self::TlsRoute
-                | Self::ServiceExport
-                | Self::KarmadaService
-                | Self::KarmadaIngress
-                | Self::FlomeshExport
-                | Self::FlomeshImport
-                | Self::VirtualService
-                | Self::OpenShiftRoute
-                | Self::IngressRoute
-        )
-    }
-
-    /// Whether it is read for discovery.
-    pub fn is_discovered(self) -> bool {
-        (Self::DiscoveredService..Self::Member).contains(&self)
-    }
+    IngressStatus = original("status of IngressDNSRecord"),
 }

@@ -3,6 +3,7 @@
 mod inventory;
 mod key;
 mod kind;
+mod kind_facts;
 mod record;
 mod reference;
 #[cfg(test)]
@@ -18,6 +19,7 @@ pub use self::{
     inventory::Inventory,
     key::{EndpointId, ObjectKey},
     kind::{EndpointFamily, ResourceKind},
+    kind_facts::{ReportField, RouteKind},
     record::{RecordId, RecordKey, RecordKind, Requester},
     reference::ObjectRef,
     time::Timestamp,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::{hold::object_checksums, report::ListId};
+use crate::{discovery::SourceKind, hold::object_checksums};
 
 /// One line for each kind of release 0.1.5, in their order. Never edit a line.
 const RELEASED: &str = include_str!("released_kinds.txt");
@@ -31,7 +31,7 @@ fn describe(kind: ResourceKind) -> String {
         stored["kind"],
         stored["name"],
         kind.reported_name(),
-        ListId { scope: Scope::Host, kind }.inputs()
+        kind.inputs()
     )
 }
 
@@ -51,5 +51,48 @@ fn every_kind_survives_its_stored_key() {
     for kind in ResourceKind::ALL {
         let key = ObjectKey::host(*kind, "shop", "web");
         assert_eq!(serde_json::from_value::<ObjectKey>(serde_json::json!(key)).unwrap(), key);
+    }
+}
+
+#[test]
+fn no_released_field_of_a_report_gains_a_kind() {
+    use ResourceKind as Kind;
+    let released: [(_, &[_]); 4] = [
+        (ReportField::Clusters, &[Kind::KarmadaCluster, Kind::ArgoCluster, Kind::FlomeshCluster]),
+        (
+            ReportField::Objects,
+            &[
+                Kind::DiscoveredService,
+                Kind::DiscoveredIngress,
+                Kind::HttpRoute,
+                Kind::GrpcRoute,
+                Kind::TlsRoute,
+                Kind::ServiceExport,
+                Kind::KarmadaBinding,
+                Kind::FlomeshExport,
+                Kind::FlomeshImport,
+                Kind::FlomeshPolicy,
+                Kind::NacosService,
+            ],
+        ),
+        (ReportField::Routes, &[Kind::VirtualService, Kind::OpenShiftRoute, Kind::IngressRoute]),
+        (ReportField::Backends, &[Kind::Service, Kind::Ingress]),
+    ];
+    for (field, kinds) in released {
+        let found: Vec<_> = Kind::ALL.iter().copied().filter(|kind| kind.report_field() == Some(field)).collect();
+        assert_eq!(
+            found, kinds,
+            "an older site would reject the whole report, and withdraw its clusters; give the new kind a new ReportField"
+        );
+    }
+}
+
+#[test]
+fn the_released_constants_list_every_source() {
+    let mut sources: Vec<_> = ResourceKind::routes().map(|(_, route)| route.source).collect();
+    sources.dedup();
+    assert_eq!(sources, SourceKind::ROUTES, "update SourceKind::ROUTES");
+    for source in SourceKind::ALL.iter().filter(|source| **source != SourceKind::KubeFed) {
+        assert!(SourceKind::OPTIONAL.contains(source), "add {source:?} to SourceKind::OPTIONAL");
     }
 }

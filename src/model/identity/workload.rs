@@ -10,26 +10,32 @@ use super::NamespacedName;
 /// The hexadecimal digits at the end of a shortened name.
 const HASH_DIGITS: usize = 32;
 
-/// The kind of object that users know a discovered workload by.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum WorkloadKind {
-    /// A Service, or its counterpart in another system.
-    Service,
-    /// An Ingress.
-    Ingress,
-    /// An HTTPRoute.
-    HttpRoute,
-    /// A GRPCRoute.
-    GrpcRoute,
-    /// A TLSRoute.
-    TlsRoute,
-    /// A VirtualService of Istio.
-    VirtualService,
-    /// A Route of OpenShift.
-    OpenShiftRoute,
-    /// An IngressRoute of Traefik.
-    IngressRoute,
+crate::named_enum! {
+    /// The kind of object that users know a discovered workload by.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    #[non_exhaustive]
+    pub enum WorkloadKind {
+        /// A Service, or its counterpart in another system.
+        Service = "Service",
+        /// An Ingress.
+        Ingress = "Ingress",
+        /// An HTTPRoute.
+        HttpRoute = "HTTPRoute",
+        /// A GRPCRoute.
+        GrpcRoute = "GRPCRoute",
+        /// A TLSRoute.
+        TlsRoute = "TLSRoute",
+        /// A VirtualService of Istio.
+        VirtualService = "VirtualService",
+        /// A Route of OpenShift.
+        OpenShiftRoute = "Route",
+        /// An IngressRoute of Traefik.
+        IngressRoute = "IngressRoute",
+    }
+    /// All kinds.
+    pub const KNOWN;
+    /// The Kubernetes kind.
+    pub const fn as_str;
 }
 
 /// A discovered workload. Objects of equal kind, namespace and name are one workload in all clusters and sources.
@@ -42,35 +48,9 @@ pub struct WorkloadRef {
 }
 
 impl WorkloadKind {
-    /// All kinds.
-    pub const KNOWN: &'static [Self] = &[
-        Self::Service,
-        Self::Ingress,
-        Self::HttpRoute,
-        Self::GrpcRoute,
-        Self::TlsRoute,
-        Self::VirtualService,
-        Self::OpenShiftRoute,
-        Self::IngressRoute,
-    ];
-
     /// The first five of [`WorkloadKind::KNOWN`]. Earlier versions of the library published this array, so its length
     /// cannot change.
     pub const ALL: [Self; 5] = [Self::Service, Self::Ingress, Self::HttpRoute, Self::GrpcRoute, Self::TlsRoute];
-
-    /// The Kubernetes kind.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Service => "Service",
-            Self::Ingress => "Ingress",
-            Self::HttpRoute => "HTTPRoute",
-            Self::GrpcRoute => "GRPCRoute",
-            Self::TlsRoute => "TLSRoute",
-            Self::VirtualService => "VirtualService",
-            Self::OpenShiftRoute => "Route",
-            Self::IngressRoute => "IngressRoute",
-        }
-    }
 
     /// Parses a Kubernetes kind.
     pub fn parse(text: &str) -> Option<Self> {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::traffic::{
-    AddedField, CheckPolicy, ClientRules, Failback, FailoverPolicy, Policy, ReadinessPolicy,
+    CheckPolicy, ClientRules, Failback, FailoverPolicy, Policy, ReadinessPolicy,
     failback::{PinId, PinRequest},
 };
 
@@ -85,26 +85,5 @@ impl PolicyAdditions {
         policy.failover.resume.clone_from(resume);
         policy.failover.pin.clone_from(pin);
         policy.client_rules.clone_from(client_rules);
-    }
-
-    /// Returns those of the fields that route traffic. Publishers are asked whether they can express them.
-    #[expect(clippy::unneeded_field_pattern, reason = "a new field must not be skipped unnoticed")]
-    fn routing_fields(self) -> Vec<AddedField> {
-        let Self { manual_failback, resume: _, client_rules, pin: _ } = self;
-        let mut fields = Vec::new();
-        if manual_failback {
-            fields.push(AddedField { path: "spec.failover.failback", varies_by_query: false });
-        }
-        if !client_rules.is_empty() {
-            fields.push(AddedField::CLIENT_RULES);
-        }
-        fields
-    }
-}
-
-impl Policy {
-    /// Returns the fields that are set and route traffic, but that the released spec lacks.
-    pub fn added_fields(&self) -> Vec<AddedField> {
-        PolicyAdditions::of(self).map(PolicyAdditions::routing_fields).unwrap_or_default()
     }
 }

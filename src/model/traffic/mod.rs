@@ -22,6 +22,7 @@
 //! empty. Both families leave a client rule together, and the `to` of a drain applies among the pools that the rule's
 //! clients then get.
 
+mod added_field;
 mod answer;
 mod check;
 mod check_url;
@@ -40,6 +41,7 @@ mod state;
 mod tiers;
 mod view;
 
+pub use added_field::AddedField;
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
 pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeFlags, ProbeLimits, ProbeResult, Protocol, Vote};
 pub use check_url::{CHECK_ANNOTATION, CheckUrl};
@@ -52,8 +54,8 @@ pub use family::Family;
 pub use last_valid::{LastValidSpec, TrafficSpec};
 pub use places::SetOutcome;
 pub use policy::{
-    AddedField, Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy,
-    RecordHealth, Tier, Weights, WhenNone,
+    Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, Tier,
+    Weights, WhenNone,
 };
 pub use pool::{Exclusion, Location, Pool, ReadyEndpoints, ReportedPool};
 pub use record_set::{PoolSet, SetPlace, pool_label};

@@ -2,14 +2,10 @@
 //!
 //! To add a field:
 //!
-//! 1. Declare it in `src/api/internal.rs` and `src/sources/objects/shapes.rs`, with its limits in
-//!    `src/api/crd/limits/traffic.rs`. Run `cargo xtask generate`.
-//! 2. Add it to `Policy`, and follow the compiler's errors. In `src/model/stored/policy.rs`, store it, and list it for
-//!    publishers if it routes traffic.
+//! 1. Add it to `Policy`, to [`AddedField`](super::AddedField) with the next schema, and to `src/api/internal.rs`.
+//! 2. Follow the compiler and `cargo test`, and run `cargo xtask generate`.
 //! 3. Apply it in `src/model/traffic`, or in `src/answer/zones/steering` if it varies by query.
-//! 4. Raise `Policy::SCHEMA` once per release, and keep the field in `src/sites/config/added_fields.rs` when an older
-//!    site's copy wins.
-//! 5. Explain it in `src/engine/inspect/explain_traffic.rs` and `docs/reference/traffic-policy.md`.
+//! 4. Explain it in `src/engine/inspect/explain_traffic.rs` and `docs/reference/traffic-policy.md`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     CheckPolicy, ClientRules, HealthView, LastValidSpec, Selection, TrafficSpec,
+    added_field::plain_records_limitation,
     failback::{PinId, PinRequest, PinStatus},
 };
 use crate::{ClusterName, LabelSelector, RecordId, RecordKind, WorkloadKind, collections::SortedMap};
@@ -58,16 +55,6 @@ pub struct Policy {
     pub client_rules: ClientRules,
     /// See [`crate::Resource::last_valid`].
     pub last_valid: Option<Arc<LastValidSpec>>,
-}
-
-/// A field that routes traffic, but is missing from the spec that publishers receive. That type is part of the
-/// published library, and cannot gain fields.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AddedField {
-    /// Its path, such as `spec.failover.failback`.
-    pub path: &'static str,
-    /// Whether its effect differs between queries, so that plain records cannot follow it.
-    pub varies_by_query: bool,
 }
 
 /// `spec.readiness`.
@@ -193,9 +180,6 @@ impl Policy {
     /// How long the targets of an unreadable cluster are kept by default while they pass their check.
     pub const DEFAULT_MAX_STALE: Duration = crate::health::DEFAULT_MAX_STALE;
 
-    /// Counts the releases that have added fields to the spec since 660c9e76. Linked sites compare it.
-    pub const SCHEMA: u32 = 2;
-
     /// Returns a copy whose `last_valid` is the given version from the policy's status.
     #[must_use]
     pub fn with_last_valid(&self, policy: Arc<Self>, generation: Option<i64>) -> Self {
@@ -269,23 +253,9 @@ impl Policy {
             ("spec.maxAddresses", self.max_addresses.is_some()),
         ];
         let mut paths: Vec<&str> = fields.into_iter().filter_map(|(path, is_set)| is_set.then_some(path)).collect();
-        paths.extend(self.added_fields().iter().filter(|field| field.varies_by_query).map(|field| field.path));
+        paths.extend(self.added_fields().iter().filter(|field| field.varies_by_query()).map(|field| field.path()));
         (!paths.is_empty()).then(|| plain_records_limitation(&paths.join(", ")))
     }
-}
-
-impl AddedField {
-    /// `spec.clientRules`.
-    pub const CLIENT_RULES: Self = Self { path: "spec.clientRules", varies_by_query: true };
-
-    /// Returns a description if this field has no effect where only plain DNS records can be published.
-    pub fn static_limitation(self) -> Option<String> {
-        self.varies_by_query.then(|| plain_records_limitation(self.path))
-    }
-}
-
-fn plain_records_limitation(paths: &str) -> String {
-    format!("{paths}: plain records list all active pools")
 }
 
 impl FailoverPolicy {

@@ -79,6 +79,12 @@ pub enum PoolState {
     Ready,
 }
 
+#[derive(PartialEq, Eq)]
+enum Fault {
+    ClusterOutage,
+    Workload,
+}
+
 /// The words for a [`PoolState`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Wording {
@@ -161,12 +167,28 @@ impl PoolState {
 
     /// Whether something is wrong with the pool.
     pub fn is_fault(self) -> bool {
-        self < Self::Cordoned
+        self.fault().is_some()
     }
 
     /// Whether the state comes from an outage of the cluster.
     pub fn is_cluster_outage(self) -> bool {
-        self <= Self::Returning
+        self.fault() == Some(Fault::ClusterOutage)
+    }
+
+    #[rustfmt::skip]
+    fn fault(self) -> Option<Fault> {
+        match self {
+            Self::ClusterUnready | Self::MemberCheckFailed | Self::GraceOver | Self::AllClustersUnready
+            | Self::InGrace | Self::KeptByCheck | Self::Returning => Some(Fault::ClusterOutage),
+            Self::NoReadyEndpoint | Self::NoEndpoints | Self::TooFewEndpoints | Self::HopDown
+            | Self::HealthCheckFailing | Self::FailbackDelayed | Self::AwaitsFailback
+            | Self::NoUsableAddress | Self::NoExternalAddress | Self::AddressPending
+            | Self::PrivateAddresses | Self::Absent | Self::NotSupplied | Self::HostnameMissing => Some(Fault::Workload),
+            Self::Cordoned | Self::NotPlaced | Self::AddressesOutsideView | Self::ConfinedToOtherViews
+            | Self::ViewsUnknown | Self::Unobserved | Self::NotInStatus | Self::Expired
+            | Self::HealthCheckPending | Self::Drained | Self::Weightless | Self::Standby
+            | Self::Superseded | Self::Ready => None,
+        }
     }
 
     /// Whether that outage keeps the pool out of the answers, although it may have been able to serve.

@@ -97,7 +97,7 @@ impl<'a> AddedFields<'a> {
 
     /// Returns the publisher's router if it can express all added fields at a name.
     fn router_of(&self, name: &RoutedName) -> Option<&'a dyn ClientRouter> {
-        if self.of(name) == [AddedField::CLIENT_RULES] { self.publisher.client_router() } else { None }
+        if self.of(name) == [AddedField::ClientRules] { self.publisher.client_router() } else { None }
     }
 
     /// Reduces the policy of a name to its active pools if it has added fields. Returns the publisher's limitations for

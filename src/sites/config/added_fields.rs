@@ -4,7 +4,7 @@
 //! Teams apply the same manifest at every linked site, and the newest of these copies wins. A site that runs an older
 //! release drops the fields, and its copy may be the newest.
 
-use std::{sync::Arc, time::Duration};
+use std::{cmp::Reverse, sync::Arc, time::Duration};
 
 use mcdns_model::{
     Resource,
@@ -12,7 +12,7 @@ use mcdns_model::{
         SiteName,
         config::{ObjectStatement, SiteCopy},
     },
-    traffic::{ClientRules, Failback},
+    traffic::{AddedField, ClientRules, Failback},
 };
 
 use super::precedence::Copies;
@@ -24,10 +24,21 @@ pub(super) struct AddedFields {
     pub(super) client_rules: ClientRules,
 }
 
-/// Returns the newest copy that was made by a release with the fields.
-pub(super) fn newest_with_fields(copies: &Copies) -> Option<(&SiteName, &SiteCopy)> {
-    let copies = copies.iter().filter(|(_, copy)| copy.stamp.schema.is_some());
-    copies.max_by_key(|(_, copy)| (copy.stamp.version, &copy.stamp.hash))
+/// Returns the fields of [`AddedFields`] that a release with this schema lacks.
+pub(super) fn lacking(schema: Option<u32>) -> impl Iterator<Item = AddedField> {
+    let is_kept = |field: &AddedField| match field {
+        AddedField::Failback | AddedField::ClientRules => true,
+        // These are requests, whose results the sites share in other statements.
+        AddedField::Resume | AddedField::Pin => false,
+    };
+    AddedField::ALL.iter().copied().filter(is_kept).filter(move |field| !field.is_in(schema))
+}
+
+/// Among the copies from releases that have more of the fields than that of `winner`, returns the newest with the most.
+pub(super) fn newest_with_fields<'a>(copies: &'a Copies, winner: &SiteCopy) -> Option<(&'a SiteName, &'a SiteCopy)> {
+    let missing = |copy: &SiteCopy| lacking(copy.stamp.schema).count();
+    let copies = copies.iter().filter(|(_, copy)| missing(copy) < missing(winner));
+    copies.max_by_key(|(_, copy)| (Reverse(missing(copy)), copy.stamp.version, &copy.stamp.hash))
 }
 
 impl AddedFields {
@@ -47,17 +58,22 @@ impl AddedFields {
         (self != Self::default()).then_some(self)
     }
 
-    /// Returns `copy` with these fields set. `failback: Manual` cannot be combined with a failback delay or a minimum
-    /// healthy percentage, so it resets both to zero.
+    /// Returns `copy` with those of the fields that its release lacks. `failback: Manual` cannot be combined with a
+    /// failback delay or a minimum healthy percentage, so it resets both to zero.
     pub(super) fn add_to(&self, copy: &SiteCopy) -> SiteCopy {
         let mut copy = copy.clone();
         if let Resource::TrafficPolicy(policy) = &mut Arc::make_mut(&mut copy.content.object).resource {
             let policy = Arc::make_mut(policy);
-            policy.client_rules.clone_from(&self.client_rules);
-            if self.is_manual {
-                policy.failover.failback = Failback::Manual;
-                policy.failover.failback_delay = Duration::ZERO;
-                policy.failover.min_healthy_percent = 0;
+            for field in lacking(copy.stamp.schema) {
+                match field {
+                    AddedField::Failback if self.is_manual => {
+                        policy.failover.failback = Failback::Manual;
+                        policy.failover.failback_delay = Duration::ZERO;
+                        policy.failover.min_healthy_percent = 0;
+                    }
+                    AddedField::ClientRules => policy.client_rules.clone_from(&self.client_rules),
+                    AddedField::Failback | AddedField::Resume | AddedField::Pin => {}
+                }
             }
         }
         copy

@@ -24,7 +24,7 @@ use mcdns_model::{
 
 use super::{
     LinkState, SiteContext,
-    added_fields::{AddedFields, newest_with_fields},
+    added_fields::{AddedFields, lacking, newest_with_fields},
     conflict::{Conflict, Fallback},
     precedence::{self, Copies},
     tombstones::{self, Tombstones},
@@ -116,6 +116,8 @@ struct MissingFields<'a> {
     /// The site that the values come from.
     source: &'a SiteName,
     fields: AddedFields,
+    /// Otherwise this site's statement must keep them.
+    is_in_a_copy: bool,
 }
 
 impl SharedObject {
@@ -203,7 +205,7 @@ impl SharedObject {
             applied_content(site, copy, own.as_ref(), missing.as_ref(), local).created_at(known.created)
         });
 
-        let kept = fields_to_keep(missing, &copies);
+        let kept = missing.filter(|missing| !missing.is_in_a_copy).map(|missing| missing.fields).unwrap_or_default();
         let statement = ObjectStatement {
             copy: own,
             defeats: tombstones,
@@ -327,11 +329,16 @@ impl SharedObject {
         links: &LinkState,
         current: Option<&Arc<Object>>,
     ) -> Option<MissingFields<'a>> {
-        if copy.stamp.schema.is_some() || *site == links.name && links.precedence.is_preferred(site, copy) {
+        let has_all_fields = lacking(copy.stamp.schema).next().is_none();
+        if has_all_fields || *site == links.name && links.precedence.is_preferred(site, copy) {
             return None;
         }
-        if let Some((source, copy)) = newest_with_fields(copies) {
-            return Some(MissingFields { source, fields: AddedFields::of(&copy.content.object.resource)? });
+        if let Some((source, copy)) = newest_with_fields(copies, copy) {
+            return Some(MissingFields {
+                source,
+                fields: AddedFields::of(&copy.content.object.resource)?,
+                is_in_a_copy: true,
+            });
         }
         // No copy has the fields. Keep their last known values only if the winner's site runs an older release, as
         // after a rollback.
@@ -341,7 +348,7 @@ impl SharedObject {
         let in_force = current.and_then(|object| AddedFields::of(&object.resource));
         let fields =
             in_force.or_else(|| self.reported.values().find_map(|statement| AddedFields::kept_in(statement)))?;
-        Some(MissingFields { source: site, fields })
+        Some(MissingFields { source: site, fields, is_in_a_copy: false })
     }
 
     /// Whether the local copy is known to be absent, rather than unread.
@@ -479,7 +486,7 @@ fn applied_content(
 ) -> Content {
     let is_own = own.is_some_and(|own| own.stamp.hash == copy.stamp.hash);
     match missing {
-        Some(MissingFields { source, fields }) => {
+        Some(MissingFields { source, fields, .. }) => {
             let site = if is_own { *source } else { site };
             effective_content(&fields.add_to(copy), Some(site), local)
         }
@@ -502,14 +509,6 @@ fn foreign_failovers(effective: &Content, copies: &Copies, links: &LinkState) ->
         }
     }
     failovers
-}
-
-/// Returns the values that this site's statement must keep, because no copy has them.
-fn fields_to_keep(missing: Option<MissingFields<'_>>, copies: &Copies) -> AddedFields {
-    match missing {
-        Some(missing) if newest_with_fields(copies).is_none() => missing.fields,
-        _ => AddedFields::default(),
-    }
 }
 
 /// Builds the object for the engine: the winner's spec with the UID and generation of the local copy, which receives

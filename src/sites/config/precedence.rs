@@ -52,7 +52,7 @@ impl Precedence {
             if header.prefers_own_copies {
                 this.prefer_own.insert(site.clone());
             }
-            if header.policy_schema.is_none() {
+            if super::added_fields::lacking(header.policy_schema).next().is_some() {
                 this.outdated.insert(site.clone());
             }
         }

@@ -409,7 +409,7 @@ impl ResourceType {
         Ok(resource)
     }
 
-    fn is_in_group(&self, group: &str) -> bool {
+    pub(super) fn is_in_group(&self, group: &str) -> bool {
         self.api_versions.iter().any(|version| group_of(version) == group)
     }
 

@@ -11,19 +11,10 @@ use mcdns_model::{
 use mcdns_sources::{
     internal::Contexts,
     kubernetes::{ClusterReport, Handle, KindReport, Report},
+    objects::route_resources,
 };
 
 use crate::output::Output;
-
-/// Each resource that has routes, with its name for users and its source.
-const ROUTES: [(&str, &str, SourceKind); 6] = [
-    ("httproutes.gateway.networking.k8s.io", "HTTPRoutes", SourceKind::GatewayRoutes),
-    ("grpcroutes.gateway.networking.k8s.io", "GRPCRoutes", SourceKind::GatewayRoutes),
-    ("tlsroutes.gateway.networking.k8s.io", "TLSRoutes", SourceKind::GatewayRoutes),
-    ("virtualservices.networking.istio.io", "Istio", SourceKind::Istio),
-    ("routes.route.openshift.io", "OpenShift", SourceKind::OpenShiftRoutes),
-    ("ingressroutes.traefik.io", "Traefik", SourceKind::Traefik),
-];
 
 /// The contexts, and the state of their watches after the first lists.
 pub(super) struct Clusters {
@@ -45,9 +36,9 @@ impl Clusters {
     /// Returns the sources, such as Istio, for which some cluster has a route object.
     pub(super) fn route_sources(&self) -> Vec<SourceKind> {
         let kinds = || self.report.members.values().flat_map(|cluster| &cluster.kinds);
-        let has_objects = |resource| kinds().any(|kind| kind.objects > 0 && is_watch_of(kind, resource));
-        let found = ROUTES.iter().filter(|(resource, ..)| has_objects(resource));
-        let mut sources: Vec<_> = found.map(|(.., source)| *source).collect();
+        let has_objects = |resource: &str| kinds().any(|kind| kind.objects > 0 && is_watch_of(kind, resource));
+        let found = route_resources().filter(|(resource, _)| has_objects(resource));
+        let mut sources: Vec<_> = found.map(|(_, route)| route.source).collect();
         sources.dedup();
         sources
     }
@@ -80,8 +71,8 @@ impl Clusters {
             if note.reason == Reason::ResourceForbidden {
                 lines.push(format!("  skipped, because you may not list them: {resources}"));
             } else if note.reason == Reason::ResourceNotServed {
-                let absent = ROUTES.iter().filter(|(resource, ..)| resources.split(", ").any(|one| one == *resource));
-                let names: Vec<_> = absent.map(|(_, name, _)| *name).collect();
+                let absent = route_resources().filter(|(resource, _)| resources.split(", ").any(|one| one == resource));
+                let names: Vec<_> = absent.map(|(_, route)| route.label).collect();
                 if !names.is_empty() {
                     lines.push(format!("  not installed: {}", names.join(", ")));
                 }

@@ -10,6 +10,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use mcdns_dns::OwnerName;
+use mcdns_model::discovery::SourceKind;
 use mcdns_model::{collections::SortedMap, discovery::SYSTEM_NAMESPACE};
 use mcdns_runtime::internal::SourceEvent;
 use mcdns_sources::inputs::DirectorySource;
@@ -45,7 +46,8 @@ impl Files {
     fn write(zone: Option<&OwnerName>, policies: &[(&Path, PathBuf)]) -> io::Result<Self> {
         let directory = tempfile::Builder::new().prefix("mcdns-try-").tempdir()?;
         let mut files = Self { directory, shown: SortedMap::new() };
-        let sources = ["labels", "annotations", "gatewayRoutes", "istio", "openshiftRoutes", "traefik"];
+        let sources = [SourceKind::Labels, SourceKind::Annotations].iter().chain(SourceKind::ROUTES);
+        let sources: Vec<_> = sources.map(|source| source.as_str()).collect();
         let settings = json!({
             "version": 1,
             "sources": {"discovery": {"domain": DOMAIN, "from": sources, "ttl": TTL}},

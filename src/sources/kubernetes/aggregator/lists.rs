@@ -153,7 +153,7 @@ fn states_of(
         let needs_endpoints = kind == ResourceKind::Service && !cluster.is_synced(ResourceKind::EndpointSlice);
         let watches = cluster.watches.iter().filter(|one| {
             one.kind == kind
-                || list.inputs().contains(&one.kind)
+                || list.kind.inputs().contains(&one.kind)
                 || needs_endpoints && one.kind == ResourceKind::Endpoints
         });
         let states = watches.map(|watched| match watched.is_known() {

@@ -46,16 +46,12 @@ pub(super) static RESOURCE_TYPES: &[ResourceType] = &[
     }),
 ];
 
-/// The API groups and kinds whose ResourceBindings are read. Other bindings are ignored.
-const BOUND: [(&str, &[&str]); 8] = [
+/// The API groups and kinds whose ResourceBindings are read, besides routes. Other bindings are ignored.
+const BOUND: [(&str, &[&str]); 4] = [
     ("", &["Service"]),
     ("apps", &["Deployment", "StatefulSet"]),
     ("networking.k8s.io", &["Ingress"]),
     ("extensions", &["Ingress"]),
-    ("gateway.networking.k8s.io", &["HTTPRoute", "GRPCRoute", "TLSRoute"]),
-    ("networking.istio.io", &["VirtualService"]),
-    ("route.openshift.io", &["Route"]),
-    ("traefik.io", &["IngressRoute"]),
 ];
 
 const fn row(
@@ -149,7 +145,8 @@ fn binding(input: &mut Input<'_>) -> Parsed {
     let Binding { spec, status } = input.body.read("")?;
     let Spec { bound, clusters, required_by, graceful_eviction_tasks } = spec;
     let group = bound.api_version.split_once('/').map_or("", |(group, _)| group);
-    if !BOUND.iter().any(|(known, kinds)| *known == group && kinds.contains(&bound.kind.as_str())) {
+    let is_route = super::route_rows().any(|row| row.is_in_group(group) && row.kind_name() == bound.kind);
+    if !is_route && !BOUND.iter().any(|(known, kinds)| *known == group && kinds.contains(&bound.kind.as_str())) {
         return Ok(None);
     }
     let required = required_by.into_iter().flatten().filter_map(|dependent| dependent.clusters);

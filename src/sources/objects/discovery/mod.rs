@@ -4,14 +4,11 @@
 //! use. A Service can be read through both, with different selectors, so enabling discovery does not affect those
 //! records.
 //!
-//! To discover names from another kind:
+//! To discover names from another kind, follow `traefik.rs` here and in `src/engine/adapters`:
 //!
-//! 1. Add a `SourceKind`, a `ResourceKind` and an adapter in `src/engine/adapters`, following `traefik.rs`. Give the
-//!    resource a stored form, as `src/model/stored.rs` describes.
-//! 2. Add its parser and table rows here. The watches, and the permissions that `join` grants, follow from the rows.
-//! 3. List the kind in `src/model/report.rs`. In `src/report/wire.rs`, put its entries in a field that older releases
-//!    ignore.
-//! 4. Add a fixture to `src/sources/tests/kubernetes/discovery/suite`, and a demo to `deploy/demo/sources`.
+//! 1. Add its entry to `src/model/identity/kind.rs`, and its parser and row here.
+//! 2. Follow the compiler and `cargo test`, and run `cargo xtask generate`.
+//! 3. Add a fixture to `src/sources/tests/kubernetes/discovery/suite`, and a demo to `deploy/demo/sources`.
 
 mod argocd;
 mod builtin;
@@ -25,7 +22,7 @@ mod openshift;
 mod router;
 mod traefik;
 
-use mcdns_model::{LabelSelector, discovery::DiscoveryOptions};
+use mcdns_model::{LabelSelector, RouteKind, discovery::DiscoveryOptions};
 
 pub(crate) use self::argocd::secret_text;
 use super::ResourceType;
@@ -41,6 +38,21 @@ pub struct DiscoveryResource {
 
 /// Returns the resources that the enabled sources need.
 pub fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource> {
+    rows()
+        .filter_map(|resource| Some(DiscoveryResource { resource, selector: (resource.selection?)(options)? }))
+        .collect()
+}
+
+/// Returns each kind of route, with its resource as kubectl names it.
+pub fn route_resources() -> impl Iterator<Item = (String, &'static RouteKind)> {
+    rows().filter_map(|row| Some((row.resource_name(), row.resource_kind.route()?)))
+}
+
+fn route_rows() -> impl Iterator<Item = &'static ResourceType> {
+    rows().filter(|row| row.resource_kind.route().is_some())
+}
+
+fn rows() -> impl Iterator<Item = &'static ResourceType> {
     let rows = [
         builtin::RESOURCE_TYPES,
         gateway::RESOURCE_TYPES,
@@ -52,8 +64,5 @@ pub fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource>
         flomesh::RESOURCE_TYPES,
         argocd::RESOURCE_TYPES,
     ];
-    rows.into_iter()
-        .flatten()
-        .filter_map(|resource| Some(DiscoveryResource { resource, selector: (resource.selection?)(options)? }))
-        .collect()
+    rows.into_iter().flatten()
 }
