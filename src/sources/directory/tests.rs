@@ -5,7 +5,7 @@ mod mutations;
 
 use std::os::unix::fs::symlink;
 
-use mcdns_core::model::{Fact, Kind, Object, ObjectKey, Observation};
+use mcdns_model::ResourceKind;
 use tempfile::TempDir;
 
 use super::*;
@@ -37,9 +37,16 @@ impl Tree {
         fs::write(path, text).expect("a file");
     }
 
-    fn open(&self) -> (Directory, Batch) {
-        Directory::open(self.root(), Options::default()).expect("a directory")
+    fn open(&self) -> (Directory, FileBatch) {
+        open(self.root(), Options::default()).expect("a directory")
     }
+}
+
+/// Reads a directory for the first time.
+fn open(path: impl Into<PathBuf>, options: Options) -> Result<(Directory, FileBatch), OpenError> {
+    let mut directory = Directory::new(path, options);
+    let batch = directory.load()?;
+    Ok((directory, batch))
 }
 
 fn domain(name: &str, zone: &str) -> String {
@@ -57,21 +64,21 @@ fn service(name: &str, ip: &str) -> String {
 }
 
 /// Observations as text: `+` for present, `-` for gone.
-fn changes(batch: &Batch) -> Vec<String> {
+fn changes(batch: &FileBatch) -> Vec<String> {
     let sign = |observation: &Observation| if observation.object.is_some() { '+' } else { '-' };
     batch.observations.iter().map(|observation| format!("{}{}", sign(observation), observation.key)).collect()
 }
 
 /// Findings as text, without the directory that changes with every run.
-fn finding_texts(batch: &Batch, tree: &Tree) -> Vec<String> {
+fn finding_texts(batch: &FileBatch, tree: &Tree) -> Vec<String> {
     let prefix = format!("{}/", tree.root().display());
     batch.findings.iter().map(|finding| finding.to_string().replace(&prefix, "")).collect()
 }
 
-fn zone_of(batch: &Batch, name: &str) -> Option<String> {
+fn zone_of(batch: &FileBatch, name: &str) -> Option<String> {
     let observation = batch.observations.iter().find(|observation| &*observation.key.name == name)?;
-    match &observation.object.as_ref()?.fact {
-        Fact::Domain(domain) => Some(domain.domain.clone()),
+    match &observation.object.as_ref()?.resource {
+        Resource::Domain(domain) => Some(domain.domain.clone()),
         _ => None,
     }
 }
@@ -89,12 +96,12 @@ fn the_first_batch_lists_everything_and_the_next_only_what_changed() {
     assert_eq!(changes(&batch), ["+Domain fed/galactic", "+member c1", "+Service shop/web in c1", "+member c2"]);
     assert!(batch.findings.is_empty() && batch.complete && !batch.lost, "{batch:?}");
 
-    assert_eq!(changes(&directory.scan().expect("a scan")), Vec::<String>::new());
+    assert_eq!(changes(&directory.load().expect("a scan")), Vec::<String>::new());
     tree.write("members/c1/deep/er/web.yaml", &service("web", "192.0.2.2"));
     tree.write("members/c3/WEB.YML", &service("web", "192.0.2.3"));
     fs::remove_file(tree.path("host/domains.yaml")).expect("a file");
     assert_eq!(
-        changes(&directory.scan().expect("a scan")),
+        changes(&directory.load().expect("a scan")),
         ["-Domain fed/galactic", "+Service shop/web in c1", "+member c3", "+Service shop/web in c3"]
     );
 }
@@ -102,11 +109,11 @@ fn the_first_batch_lists_everything_and_the_next_only_what_changed() {
 #[test]
 fn only_a_federation_directory_can_be_opened() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let open = |path: &Path| Directory::open(path, Options::default()).map(|_| ()).map_err(|error| error.to_string());
+    let try_open = |path: &Path| open(path, Options::default()).map(|_| ()).map_err(|error| error.to_string());
     let missing = dir.path().join("missing");
-    assert_eq!(open(&missing), Err(format!("{} cannot be read", missing.display())));
+    assert_eq!(try_open(&missing), Err(format!("{} cannot be read", missing.display())));
     assert_eq!(
-        open(dir.path()),
+        try_open(dir.path()),
         Err(format!(
             "{} is not a federation directory: it has neither a folder `host` nor a folder `members`",
             dir.path().display()
@@ -114,7 +121,7 @@ fn only_a_federation_directory_can_be_opened() {
     );
     let file = dir.path().join("file");
     fs::write(&file, "").expect("a file");
-    assert_eq!(open(&file), Err(format!("{} is not a directory", file.display())));
+    assert_eq!(try_open(&file), Err(format!("{} is not a directory", file.display())));
 }
 
 #[test]
@@ -136,15 +143,15 @@ fn the_first_path_wins_and_the_second_takes_over() {
         ]
     );
     fs::remove_file(tree.path("host/a-x.yaml")).expect("a file");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!(zone_of(&batch, "galactic").as_deref(), Some("a.example"));
     assert_eq!(batch.findings.len(), 1);
     fs::remove_file(tree.path("host/b.yaml")).expect("a file");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert!(batch.observations.is_empty() && batch.findings.is_empty(), "{batch:?}");
     // A path that takes precedence appears.
     tree.write("host/0.yaml", &domain("galactic", "0.example"));
-    assert_eq!(zone_of(&directory.scan().expect("a scan"), "galactic").as_deref(), Some("0.example"));
+    assert_eq!(zone_of(&directory.load().expect("a scan"), "galactic").as_deref(), Some("0.example"));
 }
 
 #[test]
@@ -163,11 +170,11 @@ fn invalid_files_and_objects_keep_their_last_valid_version() {
     assert!(!batch.complete);
 
     tree.write("host/a.yaml", "kind: [\n");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!((changes(&batch), batch.findings.len()), (Vec::new(), 2));
     tree.write("host/a.yaml", &good.replace("domain: two.example", "domain: 2"));
     tree.write("host/broken.json", "null");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!(changes(&batch), Vec::<String>::new());
     assert_eq!(
         finding_texts(&batch, &tree),
@@ -177,7 +184,7 @@ fn invalid_files_and_objects_keep_their_last_valid_version() {
         ]
     );
     tree.write("host/a.yaml", &good);
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!((changes(&batch), batch.findings.len(), batch.complete), (Vec::new(), 0, true));
 }
 
@@ -191,7 +198,7 @@ fn an_unidentifiable_object_blocks_deletions_from_its_file() {
         [("{name: one,", "{name: one, annotations: {mcdns.io/release: 1},"), ("kind: Domain", "kind: Domian")]
     {
         tree.write("host/a.yaml", &good.replacen(right, wrong, 1));
-        let batch = directory.scan().expect("a scan");
+        let batch = directory.load().expect("a scan");
         assert_eq!(changes(&batch), Vec::<String>::new());
         let finding_texts = finding_texts(&batch, &tree);
         assert!(
@@ -200,7 +207,7 @@ fn an_unidentifiable_object_blocks_deletions_from_its_file() {
         );
     }
     tree.write("host/a.yaml", &domain("two", "two.example"));
-    assert!(changes(&directory.scan().expect("a scan")).contains(&"-Domain fed/one".to_owned()));
+    assert!(changes(&directory.load().expect("a scan")).contains(&"-Domain fed/one".to_owned()));
 }
 
 #[test]
@@ -209,12 +216,12 @@ fn a_moved_object_is_reported_and_unchanged_content_is_not() {
     tree.write("host/a.yaml", &domain("one", "one.example"));
     let (mut directory, _) = tree.open();
     tree.write("host/a.yaml", &format!("# again\n{}", domain("one", "one.example")));
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!(changes(&batch), ["+Domain fed/one"]);
     let line = batch.observations[0].object.as_ref().and_then(|object| object.origin.as_ref()).map(|at| at.line);
     assert_eq!(line, Some(2));
     tree.write("host/a.yaml", &format!("#  else\n{}# end\n", domain("one", "one.example")));
-    assert!(directory.scan().expect("a scan").observations.is_empty());
+    assert!(directory.load().expect("a scan").observations.is_empty());
 }
 
 #[test]
@@ -248,12 +255,12 @@ fn unreadable_paths_keep_their_objects() {
     symlink("a.yaml", tree.path("host/a.yaml")).expect("a link to itself");
     fs::rename(tree.path("members/c1"), tree.path("members/.c1")).expect("a directory");
     symlink("c1", tree.path("members/c1")).expect("a link to itself");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!((changes(&batch), batch.complete, batch.findings.len()), (Vec::new(), false, 2));
     fs::remove_file(tree.path("members/c1")).expect("a link");
     fs::rename(tree.path("members/.c1"), tree.path("members/c1")).expect("a directory");
     fs::remove_file(tree.path("host/a.yaml")).expect("a link");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!((changes(&batch), batch.complete), (vec!["-Domain fed/one".to_owned()], true));
 }
 
@@ -283,7 +290,7 @@ fn recovered_objects_are_kept_for_invalid_files_and_deleted_for_missing_files() 
     let (_, batch) = tree.open();
     let known = batch.observations.into_iter().filter_map(|seen| Some((seen.key, seen.object?)));
     let mut known: Vec<_> = known.collect();
-    known.push((ObjectKey::host(Kind::Domain, "fed", "elsewhere"), known[0].1.clone()));
+    known.push((ObjectKey::host(ResourceKind::Domain, "fed", "elsewhere"), known[0].1.clone()));
     if let Some((_, object)) = known.last_mut() {
         let origin = Some(Origin { file: "/other/host/x.yaml".into(), line: 1 });
         *object = Arc::new(Object { origin, ..Object::clone(object) });
@@ -293,8 +300,8 @@ fn recovered_objects_are_kept_for_invalid_files_and_deleted_for_missing_files() 
     fs::remove_file(tree.path("host/b.yaml")).expect("a file");
     fs::remove_dir_all(tree.path("members/c1")).expect("a directory");
     let mut directory = Directory::new(tree.root(), Options::default());
-    directory.adopt(known);
-    let batch = directory.scan().expect("a scan");
+    directory.recover(known);
+    let batch = directory.load().expect("a scan");
     assert_eq!(
         changes(&batch),
         [
@@ -314,7 +321,7 @@ fn paths_are_printed_as_given() {
     let tree = Tree::new();
     tree.write("host/a.yaml", &domain("one", "one.example"));
     let given = format!("{}/", tree.root().display());
-    let (_, batch) = Directory::open(&given, Options::default()).expect("a directory");
+    let (_, batch) = open(&given, Options::default()).expect("a directory");
     let origin = batch.observations[0].object.as_ref().and_then(|object| object.origin.clone());
     assert_eq!(origin.map(|origin| origin.file.to_string()), Some(format!("{given}host/a.yaml")));
 }
@@ -326,11 +333,11 @@ fn unsupported_kinds_are_counted_across_files() {
     tree.write("members/c1/a.yaml", "apiVersion: v1\nkind: Secret\n---\napiVersion: apps/v1\nkind: Deployment\n");
     let (mut directory, batch) = tree.open();
     let counts =
-        |batch: &Batch| batch.ignored.iter().map(|(kind, count)| format!("{count} {kind}")).collect::<Vec<_>>();
+        |batch: &FileBatch| batch.ignored.iter().map(|(kind, count)| format!("{count} {kind}")).collect::<Vec<_>>();
     assert_eq!(counts(&batch), ["1 apps/v1/Deployment", "3 v1/Secret"]);
     tree.write("host/a.yaml", "apiVersion: v1\nkind: Secret\n");
     fs::remove_file(tree.path("members/c1/a.yaml")).expect("a file");
-    assert_eq!(counts(&directory.scan().expect("a scan")), ["1 v1/Secret"]);
+    assert_eq!(counts(&directory.load().expect("a scan")), ["1 v1/Secret"]);
 }
 
 #[test]
@@ -343,9 +350,9 @@ fn diagnostics_identify_invalid_objects() {
     };
     fs::create_dir(root.path().join("host")).expect("a directory");
     fs::write(root.path().join("host/a.yaml"), ["Domain", "Domian"].map(object).concat()).expect("a file");
-    let (directory, batch) = Directory::open(root.path(), Options::default()).expect("a federation");
-    let diagnostics = directory.diagnostics();
-    assert!(diagnostics.iter().map(|diagnostic| &diagnostic.finding).eq(&batch.findings));
+    let (directory, batch) = open(root.path(), Options::default()).expect("a federation");
+    let diagnostics = directory.findings();
+    assert_eq!(diagnostics, batch.findings);
     assert_eq!(diagnostics[0].refused_domain().expect("a Domain").to_string(), "b/a");
     assert_eq!(diagnostics[1].subject.as_ref().expect("a subject").name(), Some(("b", "a")));
 }
@@ -360,9 +367,9 @@ fn an_empty_file_is_reported_and_deletes_nothing() {
                         is intended";
         assert_eq!(finding_texts(&batch, &tree), is_blank.then_some(expected).as_slice());
         tree.write("host/a.yaml", &domain("one", "one.example"));
-        assert_eq!(directory.scan().expect("a scan").findings, []);
+        assert_eq!(directory.load().expect("a scan").findings, []);
         tree.write("host/a.yaml", text);
-        let batch = directory.scan().expect("a scan");
+        let batch = directory.load().expect("a scan");
         assert_eq!((changes(&batch), batch.findings.len(), batch.complete), (Vec::new(), 1, false));
     }
 }
@@ -385,7 +392,7 @@ fn a_misspelt_field_deletes_no_records() {
     let (mut directory, _) = tree.open();
     for (right, wrong) in [("endpoints", "endpoint"), ("targets", "target")] {
         tree.write("host/a.yaml", &good.replace(right, wrong));
-        let batch = directory.scan().expect("a scan");
+        let batch = directory.load().expect("a scan");
         assert_eq!(changes(&batch), Vec::<String>::new());
         let expected = format!("has no effect; the object stays as it was\n  help: did you mean `{right}`?");
         assert!(finding_texts(&batch, &tree)[0].ends_with(&expected), "{:?}", batch.findings);
@@ -416,7 +423,7 @@ fn objects_under_paths_that_are_not_read_are_reported() {
         ]
     );
     fs::rename(tree.path("records.yaml"), tree.path("host/records.yaml")).expect("a file");
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!((changes(&batch), batch.findings.len()), (vec!["+Domain fed/one".to_owned()], 3));
 }
 
@@ -439,7 +446,7 @@ fn links_that_multiply_paths_stop_only_their_own_cluster() {
     }
     fs::remove_file(tree.path("members/c1/web.yaml")).expect("a file");
     tree.write("host/a.yaml", &domain("one", "one.example"));
-    let batch = directory.scan().expect("a scan");
+    let batch = directory.load().expect("a scan");
     assert_eq!(changes(&batch), ["+Domain fed/one"]);
     let finding_texts = finding_texts(&batch, &tree);
     assert!(
@@ -457,7 +464,7 @@ fn too_many_entries_and_a_huge_file_are_refused() {
     for number in 100..350 {
         symlink("../.shared", tree.path(&format!("members/c{number}"))).expect("a link");
     }
-    let messages: Vec<String> = tree.open().1.findings.into_iter().map(|finding| finding.message).collect();
+    let messages: Vec<String> = tree.open().1.findings.into_iter().map(|one| one.finding.message).collect();
     assert_eq!(
         messages,
         [

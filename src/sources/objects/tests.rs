@@ -1,20 +1,39 @@
 //! Table-driven tests of parsing valid and invalid objects.
 
-use mcdns_core::model::{Fact, Routing, Scope, unpack_endpoints};
+use mcdns_model::{Resource, Routing};
 use serde_json::{Value, json};
 
 use super::*;
 
-fn context_read(text: &str, format: Format, scope: &Scope) -> Result<Content, SyntaxError> {
-    let file: Arc<str> = "f".into();
-    read(text.as_bytes(), format, &Context { file: &file, scope, selector: &managed_selector() })
+/// The objects and findings of a text. A text without documents has none.
+#[derive(Debug, Default)]
+pub(super) struct Parsed {
+    pub(super) objects: Vec<(ObjectKey, Arc<Object>)>,
+    pub(super) findings: Vec<Diagnostic>,
+    pub(super) invalid: BTreeSet<ObjectKey>,
+    has_nameless: bool,
+    ignored: BTreeMap<String, u64>,
 }
 
-pub(super) fn host(text: &str) -> Content {
+fn parse(text: &[u8], format: Format, context: &Context<'_>) -> Result<Parsed, SyntaxError> {
+    Ok(match read_file(text, format, context, &[], None).map_err(|refusal| refusal.error)? {
+        FileContent::Objects(FileObjects { objects, invalid, has_nameless, ignored }, findings) => {
+            Parsed { objects, findings, invalid, has_nameless, ignored }
+        }
+        FileContent::Blank | FileContent::NoDocuments => Parsed::default(),
+    })
+}
+
+fn context_read(text: &str, format: Format, scope: &Scope) -> Result<Parsed, SyntaxError> {
+    let file: Arc<str> = "f".into();
+    parse(text.as_bytes(), format, &Context { file: &file, scope, selector: &managed_selector() })
+}
+
+pub(super) fn host(text: &str) -> Parsed {
     context_read(text, Format::Yaml, &Scope::Host).expect("good syntax")
 }
 
-pub(super) fn member(text: &str) -> Content {
+pub(super) fn member(text: &str) -> Parsed {
     context_read(text, Format::Yaml, &member_scope("c1")).expect("good syntax")
 }
 
@@ -23,17 +42,17 @@ fn yaml_value(text: &str) -> Value {
 }
 
 /// Asserts that there is exactly one object and no finding, and returns the `Debug` form of its content.
-fn fact(content: &Content) -> String {
+fn resource(content: &Parsed) -> String {
     assert!(content.findings.is_empty(), "{:#?}", content.findings);
     assert_eq!(content.objects.len(), 1, "{content:#?}");
-    format!("{:?}", content.objects[0].1.fact)
+    format!("{:?}", content.objects[0].1.resource)
 }
 
-pub(super) fn finding_texts(content: &Content) -> Vec<String> {
+pub(super) fn finding_texts(content: &Parsed) -> Vec<String> {
     content.findings.iter().map(ToString::to_string).collect()
 }
 
-fn keys(content: &Content) -> Vec<String> {
+fn keys(content: &Parsed) -> Vec<String> {
     content
         .objects
         .iter()
@@ -98,8 +117,10 @@ fn every_host_kind_is_parsed() {
                 "{DNS}kind: DNSEndpoint\n{META}spec: {{endpoints: [{{dnsName: a.example, recordType: A, recordTTL: 60, \
                  targets: [192.0.2.1], labels: {{a: b}}}}, {{}}]}}\n"
             ),
-            "ForeignRrsets([ForeignRrset { owner: \"a.example\", record_type: \"A\", targets: [\"192.0.2.1\"], ttl: 60 \
-             }, ForeignRrset { owner: \"\", record_type: \"\", targets: [], ttl: 0 }])",
+            "DnsEndpoint([EndpointEntry { rrset: ForeignRrset { owner: \"a.example\", record_type: \"A\", targets: \
+             [\"192.0.2.1\"], ttl: 60 }, routing: Routing { set_identifier: \"\", properties: {} } }, EndpointEntry { \
+             rrset: ForeignRrset { owner: \"\", record_type: \"\", targets: [], ttl: 0 }, routing: Routing { \
+             set_identifier: \"\", properties: {} } }])",
         ),
         (
             "apiVersion: core.kubefed.io/v1beta1\nkind: KubeFedCluster\nmetadata: {name: c1, namespace: fed, labels: \
@@ -109,15 +130,21 @@ fn every_host_kind_is_parsed() {
                 .to_owned(),
             "Cluster(ClusterFact { ready: Some(Condition { status: True, since: Some(Timestamp(1000)), reason: \
              Some(\"ClusterReady\") }), offline: Some(Condition { status: False, since: None, reason: None }), region: \
-             Some(\"us\"), availability_zones: [\"us2\", \"us1\"], labels: {\"tier\": \"edge\"}, cordoned: false, release: None, \
-             unreadable: {Node: Unreadable { reason: \"Forbidden\", message: \"refused\" }} })",
+             Some(\"us\"), availability_zones: [\"us2\", \"us1\"], labels: {\"tier\": \"edge\"}, cordoned: false, \
+             cordon_reason: None, probe_failure: None, release: None, \
+             unreadable: {Node: Unreadable { reason: \"Forbidden\", message: \"refused\" }}, \
+             inventory: None, secret: None, is_under_traffic_control: false, is_host: false, check: None, \
+             identity: None, is_partly_read: false, has_known_exports: false })",
         ),
         (
             "apiVersion: core.kubefed.io/v1alpha1\nkind: KubeFedCluster\nmetadata: {name: c1}\nstatus: {conditions: \
              [{type: Ready, status: Strange}], region: null}\n"
                 .to_owned(),
             "Cluster(ClusterFact { ready: Some(Condition { status: Unknown, since: None, reason: None }), offline: \
-             None, region: None, availability_zones: [], labels: {}, cordoned: false, release: None, unreadable: {} })",
+             None, region: None, availability_zones: [], labels: {}, cordoned: false, cordon_reason: None, \
+             probe_failure: None, release: None, unreadable: {}, \
+             inventory: None, secret: None, is_under_traffic_control: false, is_host: false, check: None, \
+             identity: None, is_partly_read: false, has_known_exports: false })",
         ),
         (
             format!(
@@ -149,7 +176,7 @@ fn every_host_kind_is_parsed() {
             "Placement(PlacementFact { clusters: None, selector: None })",
         ),
     ] {
-        assert_eq!(fact(&host(&text)), expected, "{text}");
+        assert_eq!(resource(&host(&text)), expected, "{text}");
     }
 }
 
@@ -159,8 +186,8 @@ fn routing_properties_of_an_endpoint_are_kept() {
         "{DNS}kind: DNSEndpoint\n{META}spec:\n  endpoints:\n  - {{dnsName: plain.example}}\n  - dnsName: a.example\n    \
          setIdentifier: blue\n    providerSpecific: [{{name: aws/weight, value: '0'}}, {{name: aws/weight, value: '9'}}]\n"
     ));
-    let Fact::ForeignRrsets(packed) = &content.objects[0].1.fact else { panic!("{content:#?}") };
-    let routing: Vec<Routing> = unpack_endpoints(packed).map(|(_, routing)| routing).collect();
+    let Resource::DnsEndpoint(entries) = &content.objects[0].1.resource else { panic!("{content:#?}") };
+    let routing: Vec<Routing> = entries.iter().map(|entry| entry.routing.clone()).collect();
     let blue = Routing { set_identifier: "blue".into(), properties: [("aws/weight".into(), "0".into())].into() };
     assert_eq!(routing, [Routing::default(), blue]);
     let expected = "f:1: warning[wrong-object]: DNSEndpoint shop/web: spec.endpoints[1].providerSpecific[1]: `aws/weight` \
@@ -220,7 +247,7 @@ fn every_member_kind_is_parsed() {
             "Node(NodeFact { region: Some(\"us\"), availability_zone: Some(\"us1\") })",
         ),
     ] {
-        assert_eq!(fact(&member(&text)), expected, "{text}");
+        assert_eq!(resource(&member(&text)), expected, "{text}");
     }
 }
 
@@ -260,7 +287,7 @@ fn any_selector_may_be_set() {
     let count = |requirements: Vec<LabelRequirement>| {
         let selector = LabelSelector { requirements };
         let context = Context { file: &file, scope: &member_scope("c1"), selector: &selector };
-        read(text, Format::Yaml, &context).expect("good syntax").objects.len()
+        parse(text, Format::Yaml, &context).expect("good syntax").objects.len()
     };
     let requirement = |operator, values: &[&str]| LabelRequirement {
         key: "tier".to_owned(),
@@ -478,7 +505,7 @@ fn the_same_object_twice_in_a_file_counts_once() {
     let domain = |zone: &str| format!("{DNS}kind: Domain\n{META}domain: {zone}\n");
     let content = host(&format!("{}---\n{}", domain("first.example"), domain("second.example")));
     assert_eq!(keys(&content), ["1: Domain shop/web"]);
-    assert!(format!("{:?}", content.objects[0].1.fact).contains("first.example"));
+    assert!(format!("{:?}", content.objects[0].1.resource).contains("first.example"));
     assert_eq!(
         finding_texts(&content),
         [
@@ -519,9 +546,9 @@ fn syntax_errors_have_line_and_column() {
     assert_eq!(error("{}\n{\"kind\": \"a\"", Format::Json), "2:12: EOF while parsing an object");
     let file: Arc<str> = "f".into();
     let context = Context { file: &file, scope: &Scope::Host, selector: &managed_selector() };
-    let not_utf8 = read(b"a: b\nc: \xff\xfe", Format::Yaml, &context).expect_err("bad text");
+    let not_utf8 = parse(b"a: b\nc: \xff\xfe", Format::Yaml, &context).expect_err("bad text");
     assert_eq!((not_utf8.line, not_utf8.column, &*not_utf8.message), (2, 0, "the text is not valid UTF-8"));
-    assert!(read(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is accepted");
+    assert!(parse(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is accepted");
 }
 
 /// Unquoted YAML scalars must get the same types as in the Go library that kubectl uses.
@@ -613,7 +640,7 @@ fn alias_bombs_are_rejected_and_ordinary_aliases_are_read() {
     );
     let content = host(&ordinary);
     assert_eq!(keys(&content), ["1: IngressDNSRecord default/a", "6: IngressDNSRecord default/b"]);
-    assert!(format!("{:?}", content.objects[1].1.fact).contains("ttl: 60"), "{content:#?}");
+    assert!(format!("{:?}", content.objects[1].1.resource).contains("ttl: 60"), "{content:#?}");
 }
 
 #[test]
@@ -649,7 +676,7 @@ fn input_that_kubectl_accepts_is_read_with_either_extension() {
     let (file, scope) = ("f".into(), member_scope("c1"));
     let context = Context { file: &file, scope: &scope, selector: &managed_selector() };
     for (text, format) in texts.iter().flat_map(|text| [(text, Format::Yaml), (text, Format::Json)]) {
-        let content = read(text, format, &context).expect("good syntax");
+        let content = parse(text, format, &context).expect("good syntax");
         assert_eq!((content.objects.len(), finding_texts(&content)), (1, Vec::new()), "{}", text.escape_ascii());
     }
 }
@@ -682,7 +709,7 @@ fn near_misses_that_would_hide_an_object_are_reported() {
         (format!("{cluster}{META}status: {{conditions: [{{type: Ready, status: 'true'}}]}}"), "True"),
         (format!("{DNS}kind: Domain\n{META}domain: a.example\nallowedNamespaces: [Shop]"), "shop"),
     ] {
-        let helps: Vec<_> = host(&text).findings.into_iter().filter_map(|finding| finding.help).collect();
+        let helps: Vec<_> = host(&text).findings.into_iter().filter_map(|one| one.finding.help).collect();
         assert_eq!(helps, [format!("did you mean `{help}`?")], "{text}");
     }
 }

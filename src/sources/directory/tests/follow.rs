@@ -10,17 +10,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_core::model::{Fact, ObjectKey};
+use mcdns_model::{ObjectKey, Resource, ResourceKind};
 use tokio::sync::mpsc::{self, Receiver, error::TryRecvError};
 
-use super::{Batch, Directory, Follower, Options, Tree, changes, domain, finding_texts, service};
+use super::{Directory, FileBatch, Follower, Options, Tree, changes, domain, finding_texts, open, service};
 
 /// Generous enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Fixture {
     tree: Tree,
-    batches: Receiver<Batch>,
+    batches: Receiver<FileBatch>,
     follower: Follower,
 }
 
@@ -31,13 +31,13 @@ impl Fixture {
     }
 
     fn with(tree: Tree, options: Options) -> Self {
-        let (directory, _) = Directory::open(tree.root(), options).expect("a directory");
+        let (directory, _) = open(tree.root(), options).expect("a directory");
         Self::follow(tree, directory)
     }
 
     fn follow(tree: Tree, directory: Directory) -> Self {
         let (sender, batches) = mpsc::channel(64);
-        let follower = directory.watch(sender).expect("a thread");
+        let follower = directory.follow(sender).expect("a thread");
         let mut fixture = Self { tree, batches, follower };
         // Watches are set before the first scan, so after this file is reported no change can be missed.
         fixture.tree.write("host/zz-started.yaml", &domain("started", "started.example"));
@@ -45,7 +45,7 @@ impl Fixture {
         fixture
     }
 
-    fn try_next(&mut self, timeout: Duration) -> Option<Batch> {
+    fn try_next(&mut self, timeout: Duration) -> Option<FileBatch> {
         let deadline = Instant::now() + timeout;
         loop {
             match self.batches.try_recv() {
@@ -58,11 +58,11 @@ impl Fixture {
         }
     }
 
-    fn next(&mut self) -> Batch {
+    fn next(&mut self) -> FileBatch {
         self.try_next(TIMEOUT).expect("a batch")
     }
 
-    fn until(&mut self, what: &str, found: impl Fn(&Batch) -> bool) -> Batch {
+    fn until(&mut self, what: &str, found: impl Fn(&FileBatch) -> bool) -> FileBatch {
         let deadline = Instant::now() + TIMEOUT;
         let mut seen = Vec::new();
         while let Some(batch) = self.try_next(deadline.saturating_duration_since(Instant::now())) {
@@ -81,11 +81,11 @@ impl Fixture {
     }
 }
 
-fn zone(batch: &Batch, name: &str) -> Option<String> {
-    let key = ObjectKey::host(mcdns_core::model::Kind::Domain, "fed", name);
+fn zone(batch: &FileBatch, name: &str) -> Option<String> {
+    let key = ObjectKey::host(ResourceKind::Domain, "fed", name);
     let seen = batch.observations.iter().find(|observation| observation.key == key)?;
-    match &seen.object.as_ref()?.fact {
-        Fact::Domain(domain) => Some(domain.domain.clone()),
+    match &seen.object.as_ref()?.resource {
+        Resource::Domain(domain) => Some(domain.domain.clone()),
         _ => None,
     }
 }
@@ -291,9 +291,9 @@ fn a_directory_created_later_is_read_in_full() {
     let away = tree.root().with_file_name("away");
     fs::rename(tree.root(), &away).expect("a rename");
     let mut directory = Directory::new(tree.root(), Options::default());
-    assert!(directory.scan().is_err());
+    assert!(directory.load().is_err());
     let (sender, batches) = mpsc::channel(8);
-    let follower = directory.watch(sender).expect("a thread");
+    let follower = directory.follow(sender).expect("a thread");
     let mut fixture = Fixture { tree, batches, follower };
     let batch = fixture.next();
     assert_eq!((changes(&batch), batch.lost), (Vec::new(), true));

@@ -2,63 +2,72 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_core::{
+use mcdns_model::{
+    ObjectKey, Resource, ResourceKind, Timestamp,
     check::Severity,
-    model::{Extension, ExtensionKind, Timestamp},
-    traffic::{AddressVerdict, Affinity, Drain, DrainPhase, HealthCheck, Protocol, TrafficPolicy, Weights},
+    traffic::{AddressVerdict, Affinity, CheckPolicy, Drain, DrainPhase, Policy, Protocol, Weights},
 };
 use proptest::prelude::*;
 use rstest::rstest;
 use serde_json::{Value, json};
 
 use crate::objects::{
-    Content, RESOURCES, read_listed,
-    tests::{META, finding_texts, host, member},
+    RESOURCES,
+    api_object::read_listed,
+    tests::{META, Parsed, finding_texts, host, member},
 };
 
 const HEAD: &str = "apiVersion: mcdns.io/v1alpha1\n";
 const TARGET: &str = "targetRefs: [{kind: ServiceDNSRecord, name: web}]";
 
-fn read(kind: &str, spec: &str) -> Content {
+fn read(kind: &str, spec: &str) -> Parsed {
     host(&format!("{HEAD}kind: {kind}\n{META}spec: {{{spec}}}\n"))
 }
 
-fn read_policy(fields: &str) -> Content {
+fn read_policy(fields: &str) -> Parsed {
     read("TrafficPolicy", &format!("{TARGET}, {fields}"))
 }
 
-fn extensions(content: &Content) -> Vec<Extension> {
-    content.objects.iter().filter_map(|(_, object)| Extension::from_fact(&object.fact)).collect()
+/// Returns the resources of a file, except those that hold an Ingress or a Node itself.
+fn resources(content: &Parsed) -> Vec<Resource> {
+    let objects =
+        content.objects.iter().filter(|(key, _)| !matches!(key.kind, ResourceKind::Ingress | ResourceKind::Node));
+    objects.map(|(_, object)| object.resource.clone()).collect()
 }
 
-fn policy(content: &Content) -> Arc<TrafficPolicy> {
-    match &extensions(content)[..] {
-        [Extension::TrafficPolicy(policy)] => policy.clone(),
+/// Returns the Drain if it is the only resource.
+fn only_drain(resources: &[Resource]) -> Option<&Drain> {
+    if let [Resource::Drain(drain, _)] = resources { Some(drain) } else { None }
+}
+
+fn policy(content: &Parsed) -> Arc<Policy> {
+    match &resources(content)[..] {
+        [Resource::TrafficPolicy(policy)] => policy.clone(),
         _ => panic!("{content:#?}"),
     }
 }
 
-fn check(fields: &str) -> HealthCheck {
+fn check(fields: &str) -> CheckPolicy {
     let content = read_policy(&format!("healthCheck: {{{fields}}}"));
     assert_eq!(finding_texts(&content), [""; 0]);
-    HealthCheck::clone(policy(&content).health_check.as_ref().expect("a check"))
+    CheckPolicy::clone(policy(&content).health_check.as_ref().expect("a check"))
 }
 
 /// Asserts that the only object is refused for `field`, with `fragment` in the message or the help.
-fn assert_refused(content: &Content, field: &str, fragment: &str) {
+fn assert_refused(content: &Parsed, field: &str, fragment: &str) {
     let [finding] = &content.findings[..] else { panic!("{content:#?}") };
     assert_eq!((finding.severity, finding.field.as_deref()), (Severity::Error, Some(field)), "{finding}");
     assert!(finding.summary().contains(fragment), "{finding}");
-    assert!(content.objects.is_empty() && content.wrong.len() == 1, "{content:#?}");
+    assert!(content.objects.is_empty() && content.invalid.len() == 1, "{content:#?}");
 }
 
 /// Reads an object as the API server returns it.
-fn listed(kind: &str, spec: &Value, status: &Value) -> (Vec<Extension>, Vec<String>) {
+fn listed(kind: &str, spec: &Value, status: &Value) -> (Vec<Resource>, Vec<String>) {
     let row = RESOURCES.iter().find(|row| row.kind_name() == kind).expect("a row");
     let object = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": spec, "status": status});
     let (observations, diagnostics) = read_listed(&object.to_string(), row).expect("an object");
-    let extensions = observations.iter().filter_map(|one| Extension::from_fact(&one.object.as_ref()?.fact));
-    (extensions.collect(), diagnostics.iter().map(|one| one.finding.summary()).collect())
+    let resources = observations.iter().filter_map(|one| Some(one.object.as_ref()?.resource.clone()));
+    (resources.collect(), diagnostics.iter().map(|one| one.finding.summary()).collect())
 }
 
 #[test]
@@ -72,10 +81,10 @@ fn every_section_is_read() {
          weight: 10}]",
     );
     assert_eq!(finding_texts(&content), [""; 0]);
-    assert_eq!(content.objects[0].0, ExtensionKind::TrafficPolicy.host_key("shop", "web"));
+    assert_eq!(content.objects[0].0, ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"));
     assert!(content.objects[0].1.origin.is_some());
     let policy = policy(&content);
-    assert_eq!(policy.health_check.as_deref(), Some(&HealthCheck::new(Protocol::Http, 8080)));
+    assert_eq!(policy.health_check.as_deref(), Some(&CheckPolicy::new(Protocol::Http, 8080)));
     assert_eq!((policy.max_stale, policy.proximity), (Some(Duration::from_hours(1)), true));
     assert_eq!((policy.affinity, policy.max_addresses.map(u16::from)), (Affinity::ClientSubnet, Some(4)));
     assert_eq!(policy.weights, Some(Weights::Static([("ohio-1".into(), 80), ("*".into(), 1)].into())));
@@ -89,8 +98,8 @@ fn every_section_is_read() {
 
 #[test]
 fn a_check_gets_its_defaults() {
-    assert_eq!(check("protocol: HTTP"), HealthCheck::new(Protocol::Http, 80));
-    assert_eq!(check("protocol: HTTPS"), HealthCheck::new(Protocol::Https, 443));
+    assert_eq!(check("protocol: HTTP"), CheckPolicy::new(Protocol::Http, 80));
+    assert_eq!(check("protocol: HTTPS"), CheckPolicy::new(Protocol::Https, 443));
     assert_eq!(check("protocol: HTTP, interval: 200ms").timeout, Duration::from_millis(200));
     assert_eq!(check("protocol: HTTP, host: WWW.example.com.").host.as_deref(), Some("www.example.com"));
     let grpc = check("protocol: GRPC, port: 9, service: a.B, tls: true, insecureSkipVerify: true");
@@ -263,8 +272,8 @@ fn a_field_without_effect_is_a_warning(#[case] fields: &str, #[case] field: &str
 
 #[test]
 fn a_drain_gets_its_defaults() {
-    let drain = |spec| extensions(&read("Drain", spec));
-    assert_eq!(drain("cluster: a"), [Extension::Drain(Arc::new(Drain::new("a".into())))]);
+    let drain = |spec| resources(&read("Drain", spec));
+    assert_eq!(drain("cluster: a"), [Resource::Drain(Arc::new(Drain::new("a".into())), None)]);
     let expected = Drain {
         to: Some("b".into()),
         namespaces: vec!["shop".into()],
@@ -274,7 +283,7 @@ fn a_drain_gets_its_defaults() {
         ..Drain::new("a".into())
     };
     let written = "cluster: a, to: b, namespaces: [shop], records: [web, shop/api], over: 0, ttl: 2";
-    assert_eq!(drain(written), [Extension::Drain(Arc::new(expected))]);
+    assert_eq!(drain(written), [Resource::Drain(Arc::new(expected), None)]);
 }
 
 #[test]
@@ -283,16 +292,16 @@ fn the_status_of_a_refused_policy_is_read() {
         "activeTiers": {"first": 1, "last": 2}, "failedTiers": [3],
         "recoveringTiers": [{"tier": 0, "until": "1970-01-01T00:00:01.007Z"}],
         "addresses": [{"address": "192.0.2.1", "verdict": "Failing"}, {"address": "::1", "verdict": "Novel"}]}]});
-    let (extensions, findings) = listed("TrafficPolicy", &json!({}), &status);
-    let [Extension::PolicyStatus(status)] = &extensions[..] else { panic!("{extensions:?}") };
+    let (resources, findings) = listed("TrafficPolicy", &json!({}), &status);
+    let [Resource::PolicyStatus(status)] = &resources[..] else { panic!("{resources:?}") };
     assert_eq!(findings.len(), 1);
     let view = &status.records[0].view;
     assert_eq!(
         view.addresses.values().copied().collect::<Vec<_>>(),
         [AddressVerdict::Failing, AddressVerdict::Unknown]
     );
-    assert_eq!((view.active_tiers, &view.failed_tiers), (Some((1, 2)), &[3].into()));
-    assert_eq!((view.recovering_tiers[&0], &view.active_pools), (Timestamp(1007), &["eu".into()].into()));
+    assert_eq!((view.tiers.active, &view.tiers.failed), (Some((1, 2)), &[3].into()));
+    assert_eq!((view.tiers.recovering[&0], &view.active_pools), (Timestamp(1007), &["eu".into()].into()));
 }
 
 #[test]
@@ -301,10 +310,10 @@ fn an_invalid_spec_falls_back_to_the_last_valid_spec_in_the_status() {
     let condition = json!({"type": "LastValid", "status": "True", "message": last_valid.to_string()});
     for status in [json!({"lastValid": last_valid}), json!({"conditions": [condition]})] {
         let (found, findings) = listed("Drain", &json!({"cluster": "b", "over": "5min"}), &status);
-        assert_eq!(found, [Extension::Drain(Arc::new(Drain::new("a".into())))]);
+        assert_eq!(only_drain(&found), Some(&Drain::new("a".into())), "{found:?}");
         assert!(findings[0].contains("the last valid version stays in force"), "{findings:?}");
         let (found, _) = listed("Drain", &json!({"cluster": "b"}), &status);
-        assert_eq!(found, [Extension::Drain(Arc::new(Drain::new("b".into())))]);
+        assert_eq!(only_drain(&found), Some(&Drain::new("b".into())), "{found:?}");
     }
     for last_valid in [Value::Null, json!(1), json!({"spec": {"cluster": "A"}})] {
         let (found, findings) = listed("Drain", &json!({}), &json!({"lastValid": last_valid}));
@@ -319,7 +328,7 @@ fn a_policy_from_the_status_has_the_generation_of_the_invalid_spec() {
     for (spec, expected) in [(&valid, None), (&json!({"targetRefs": 1}), Some(3))] {
         let object = json!({"metadata": {"name": "web", "namespace": "shop", "generation": 3}, "spec": spec,
             "status": {"lastValid": {"generation": 1, "spec": valid}}});
-        let (observations, _) = crate::internal::read_listed(&object.to_string(), row).expect("an object");
+        let (observations, _) = read_listed(&object.to_string(), row).expect("an object");
         let resource = &observations[0].object.as_ref().expect("a policy").resource;
         let in_status = resource.last_valid().expect("a status");
         assert_eq!((in_status.generation, in_status.invalid_generation), (Some(1), expected));
@@ -333,7 +342,7 @@ fn a_drain_has_a_status_only_in_the_host_and_once_it_has_started() {
         "startTime": time(1), "moveStartTime": time(2), "moveEndTime": time(3), "ttlExpiryTime": time(4),
         "blockedNames": ["a.example"]});
     let (found, findings) = listed("Drain", &spec, &status);
-    let [Extension::Drain(_), Extension::DrainStatus(read)] = &found[..] else { panic!("{found:?} {findings:?}") };
+    let [Resource::Drain(..), Resource::DrainStatus(read)] = &found[..] else { panic!("{found:?} {findings:?}") };
     assert_eq!((read.phase, read.observed_generation, read.blocked.len()), (DrainPhase::LoweringTtl, 2, 1));
     assert_eq!([read.start, read.move_start, read.move_end], [1, 2, 3].map(Timestamp));
     assert_eq!((read.ttl_expiry, read.answer_expiry), (Some(Timestamp(4)), None));
@@ -341,7 +350,7 @@ fn a_drain_has_a_status_only_in_the_host_and_once_it_has_started() {
     let (found, findings) = listed("Drain", &spec, &json!({"conditions": [{"type": "Accepted", "status": "False"}]}));
     assert_eq!((found.len(), findings.len()), (1, 0));
     let in_file = host(&format!("{HEAD}kind: Drain\n{META}spec: {{cluster: a}}\nstatus: {status}\n"));
-    assert!(matches!(extensions(&in_file)[..], [Extension::Drain(_)]));
+    assert!(matches!(resources(&in_file)[..], [Resource::Drain(..)]));
 }
 
 #[rstest]
@@ -355,19 +364,19 @@ fn ingress_backends_are_parsed(#[case] version: &str, #[case] default: &str, #[c
          {{backend: {api}}}, {{backend: {web}}}, {{backend: {{resource: {{name: bucket}}}}}}]}}}}]}}\n"
     );
     let hosts = [(String::new(), vec!["rest".into()]), ("a.example".to_owned(), vec!["api".into(), "web".into()])];
-    assert_eq!(extensions(&member(&text)), [Extension::IngressBackends(hosts.into())]);
+    assert_eq!(resources(&member(&text)), [Resource::IngressBackends(hosts.into())]);
     assert_eq!(finding_texts(&member(&format!("{text}---\n{text}"))).len(), 1, "a duplicate is reported once");
 }
 
 #[test]
 fn node_networks_are_parsed() {
-    let node = |rest: &str| extensions(&member(&format!("apiVersion: v1\nkind: Node\nmetadata: {{name: a}}\n{rest}")));
+    let node = |rest: &str| resources(&member(&format!("apiVersion: v1\nkind: Node\nmetadata: {{name: a}}\n{rest}")));
     let found = node(
         "spec: {podCIDR: 10.1.0.0/24, podCIDRs: [10.1.0.0/24, 'fd00::/64']}\n\
          status: {addresses: [{type: InternalIP, address: 10.0.0.7}, {type: Hostname, address: 10.9.9.9}]}\n",
     );
     let networks = ["10.0.0.7/32", "10.1.0.0/24", "fd00::/64"].map(|text| text.parse().expect("a network"));
-    assert_eq!(found, [Extension::NodeNetworks(networks.into())]);
+    assert_eq!(found, [Resource::NodeNetworks(networks.into())]);
     assert_eq!(node(""), []);
 }
 
@@ -385,10 +394,10 @@ proptest! {
         let spec = json!({"targetRefs": [{"kind": "ServiceDNSRecord", "name": "web"}], "healthCheck": {
             "protocol": "HTTPS", "path": path, "host": host, "interval": format!("{interval}ms"),
             "timeout": timeout.map(|timeout| format!("{timeout}ms"))}});
-        let (extensions, findings) = listed("TrafficPolicy", &spec, &Value::Null);
+        let (resources, findings) = listed("TrafficPolicy", &spec, &Value::Null);
         // A timeout of null adds a warning.
-        prop_assert_eq!(extensions.len() + findings.len(), 1 + usize::from(timeout.is_none()));
-        if let [Extension::TrafficPolicy(policy)] = &extensions[..] {
+        prop_assert_eq!(resources.len() + findings.len(), 1 + usize::from(timeout.is_none()));
+        if let [Resource::TrafficPolicy(policy)] = &resources[..] {
             let check = policy.health_check.as_ref().expect("a check");
             prop_assert!(!check.timeout.is_zero() && check.timeout <= check.interval);
             let host = check.host.as_deref().expect("a host");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mcdns_api::StandingKind;
-use mcdns_core::model::{ClusterName, Kind, ObjectKey};
+use mcdns_model::{ClusterName, ObjectKey, ResourceKind};
 use mcdns_sources::kubernetes::{KindReport, Progress, Report};
 use serde_json::json;
 use support::api_server::Fault;
@@ -22,11 +22,11 @@ const WATCHED: [StandingKind; 6] = [
 ];
 
 fn web(cluster: &str) -> ObjectKey {
-    ObjectKey::member(&ClusterName::from(cluster), Kind::Service, "shop", "web")
+    ObjectKey::member(&ClusterName::from(cluster), ResourceKind::Service, "shop", "web")
 }
 
 fn key(name: &str) -> ObjectKey {
-    ObjectKey::member(&ClusterName::from("us"), Kind::Service, "shop", name)
+    ObjectKey::member(&ClusterName::from("us"), ResourceKind::Service, "shop", name)
 }
 
 #[tokio::test(start_paused = true)]
@@ -387,7 +387,7 @@ async fn a_forbidden_kind_gives_a_finding_and_blocks_no_other_kind() {
     assert!(finding.message.contains("get, list and watch"), "{}", finding.message);
     let unreadable = |observer: &Observer| observer.cluster("us").expect("it is known").unreadable.clone();
     observer.until("the kind is marked unreadable", |observer| !unreadable(observer).is_empty()).await;
-    let ingresses = &unreadable(&observer)[&Kind::Ingress];
+    let ingresses = &unreadable(&observer)[&ResourceKind::Ingress];
     assert_eq!((&*ingresses.reason, &*ingresses.message), ("Forbidden", &*finding.message));
     member.clear_faults();
     observer.until("the kind is readable again", |observer| unreadable(observer).is_empty()).await;
@@ -458,7 +458,7 @@ async fn recovered_placements_are_deleted_if_kubefed_was_uninstalled() {
     let federation = Federation::new(&["us"]);
     federation.host.put(json!({"apiVersion": "types.kubefed.io/v1beta1", "kind": "FederatedService",
         "metadata": {"name": "web", "namespace": "shop"}, "spec": {"placement": {"clusters": []}}}));
-    let placement = ObjectKey::host(Kind::ServicePlacement, "shop", "web");
+    let placement = ObjectKey::host(ResourceKind::ServicePlacement, "shop", "web");
     let mut observer = federation.observe();
     observer.next().await;
 

@@ -11,13 +11,15 @@ use mcdns_core::{
     answer::Zone,
     discovery::DiscoveryOptions,
     dns::{RecordType, display_rdata},
-    health::Verdict,
-    model::{ClusterFact, ClusterName, Fact, Kind, Object, ObjectKey, Observation, Timestamp},
+    health::{Health, Verdict},
     records::{self, Engine},
 };
-use mcdns_model::collections::SortedMap;
+use mcdns_model::{
+    ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp, collections::SortedMap,
+};
 use mcdns_sources::{
-    kubernetes::{Batch, Handle, HealthMode, HealthOptions, Kubernetes, Options, Progress, Report},
+    internal::KubernetesBatch,
+    kubernetes::{Handle, HealthMode, HealthOptions, Kubernetes, Options, Progress, Report},
     objects::managed_selector,
 };
 use serde_json::{Value, json};
@@ -83,6 +85,15 @@ impl Federation {
             "metadata": {"name": format!("{name}-token"), "namespace": SYSTEM}, "data": {"token": encoded}}));
     }
 
+    /// Returns a source for these clusters that has not started yet.
+    pub(crate) fn kubernetes(&self) -> Kubernetes {
+        let members = Arc::clone(&self.members);
+        let connect = move |name: &ClusterName| members.lock().expect("no panic").get(&**name).map(ApiServer::client);
+        Kubernetes::new(self.host.client(), self.options.clone())
+            .with_connect(Arc::new(connect))
+            .with_discovery(self.discovery.clone())
+    }
+
     /// Starts observing.
     pub(crate) fn observe(&self) -> Observer {
         self.observe_with_state(Vec::new())
@@ -90,20 +101,16 @@ impl Federation {
 
     /// Starts observing with objects recovered from an earlier run.
     pub(crate) fn observe_with_state(&self, known: Vec<(ObjectKey, Arc<Object>)>) -> Observer {
-        let members = Arc::clone(&self.members);
-        let connect = move |name: &ClusterName| members.lock().expect("no panic").get(&**name).map(ApiServer::client);
-        let mut kubernetes = Kubernetes::new(self.host.client(), self.options.clone())
-            .with_connect(Arc::new(connect))
-            .with_discovery(self.discovery.clone());
-        kubernetes.adopt(known.clone());
+        let mut kubernetes = self.kubernetes();
+        kubernetes.recover(known.clone());
         let (sender, batches) = mpsc::channel(1);
-        let handle = kubernetes.spawn(sender);
+        let handle = kubernetes.start(sender);
         let mut engine = Engine::new(records::Options::default()).with_discovery(self.discovery.clone());
         let observe = |(key, object): &(ObjectKey, Arc<Object>)| Observation {
             key: key.clone(),
             object: Some(Arc::clone(object)),
         };
-        engine.observe(&known.iter().map(observe).collect::<Vec<_>>(), None);
+        engine.load(&known.iter().map(observe).collect::<Vec<_>>(), None);
         Observer {
             engine,
             handle,
@@ -128,7 +135,7 @@ pub(crate) struct Observer {
     pub(crate) engine: Engine,
     /// The time passed to the engine. With `None`, the engine applies no delays.
     pub(crate) clock: Option<Timestamp>,
-    pub(crate) batches: mpsc::Receiver<Batch>,
+    pub(crate) batches: mpsc::Receiver<KubernetesBatch>,
     pub(crate) objects: SortedMap<ObjectKey, Arc<Object>>,
     pub(crate) standings: BTreeMap<StandingKey, Standing>,
     pub(crate) verdicts: BTreeMap<ClusterName, Verdict>,
@@ -142,10 +149,10 @@ pub(crate) struct Observer {
 
 impl Observer {
     /// Receives and applies the next batch.
-    pub(crate) async fn next(&mut self) -> Batch {
+    pub(crate) async fn next(&mut self) -> KubernetesBatch {
         let batch = tokio::time::timeout(TIMEOUT, self.batches.recv()).await;
         let batch = batch.expect("a batch in time").expect("the aggregator is running");
-        let accepted = self.engine.observe_with(&batch.observations, &batch.word, self.clock).accepted;
+        let accepted = self.engine.apply(&batch.observations, &batch.inventory, self.clock).accepted;
         for observation in &accepted {
             if let Some(object) = &observation.object {
                 self.objects.insert(observation.key.clone(), Arc::clone(object));
@@ -216,10 +223,15 @@ impl Observer {
 
     /// Returns the parsed KubeFedCluster of a member.
     pub(crate) fn cluster(&self, name: &str) -> Option<&ClusterFact> {
-        match &self.objects.get(&ObjectKey::host(Kind::Cluster, SYSTEM, name))?.fact {
-            Fact::Cluster(cluster) => Some(cluster),
+        match &self.objects.get(&ObjectKey::host(ResourceKind::Cluster, SYSTEM, name))?.resource {
+            Resource::Cluster(cluster) => Some(cluster),
             _ => None,
         }
+    }
+
+    /// Returns the health that the KubeFedCluster of a member reports.
+    pub(crate) fn health(&self, name: &str) -> Option<Health> {
+        Some(Health::from_readiness(self.cluster(name)?.readiness()))
     }
 
     /// True if this object is known.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use mcdns_core::model::{ClusterName, ConditionStatus, Kind, ObjectKey, Timestamp};
+use mcdns_model::{ClusterName, ConditionStatus, ObjectKey, ResourceKind, Timestamp};
 use mcdns_sources::kubernetes::HealthMode;
 use serde_json::{Value, json};
 use support::api_server::Fault;
@@ -276,7 +276,7 @@ async fn a_recovered_member_is_read_at_once() {
     member.clear_faults();
     let recovered_at = Instant::now();
     observer
-        .until("it is read", |observer| observer.has(&ObjectKey::member(&us(), Kind::Service, "shop", "web")))
+        .until("it is read", |observer| observer.has(&ObjectKey::member(&us(), ResourceKind::Service, "shop", "web")))
         .await;
     assert!(recovered_at.elapsed() < Duration::from_secs(3), "{:?}", recovered_at.elapsed());
 }
@@ -288,8 +288,9 @@ async fn a_member_that_only_the_other_controller_reaches_is_unreadable() {
     federation.options.health.period = Duration::from_millis(50);
     let mut observer = federation.observe();
     observer.next().await;
-    let is_unreadable =
-        |observer: &Observer| observer.cluster("us").is_some_and(|us| us.unreadable.contains_key(&Kind::Service));
+    let is_unreadable = |observer: &Observer| {
+        observer.cluster("us").is_some_and(|us| us.unreadable.contains_key(&ResourceKind::Service))
+    };
     federation.member("us").fail("/", Fault::Status(401));
     observer.until("Services are marked unreadable", is_unreadable).await;
     federation.member("us").clear_faults();
@@ -307,7 +308,7 @@ async fn a_health_write_after_a_long_gap_signals_host_recovery() {
     while batch.standings.is_empty() {
         batch = observer.next().await;
     }
-    assert!(batch.word.heard.contains("us"), "it ends a local cordon");
+    assert!(batch.inventory.reported.contains("us"), "it ends a local cordon");
 }
 
 #[tokio::test(start_paused = true)]

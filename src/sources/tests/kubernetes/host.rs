@@ -2,10 +2,7 @@
 //! *standings*).
 
 use mcdns_api::{StandingKey, StandingKind, standing::digest};
-use mcdns_core::{
-    health::Health,
-    model::{ClusterName, Fact, Kind, LoadBalancerItem, ObjectKey},
-};
+use mcdns_model::{ClusterName, EndpointFamily, LoadBalancerItem, ObjectKey, Resource, ResourceKind, health::Health};
 use mcdns_sources::kubernetes::Report;
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, host_resources};
@@ -45,8 +42,8 @@ async fn written_fields_are_reported_as_digests() {
     assert_eq!(of_endpoint.owners[0].name, "web");
     assert!(!observer.standings.contains_key(&standing(StandingKind::Endpoint, "mail")));
     // A generated DNSEndpoint is not an input, but a user's DNSEndpoint is.
-    assert!(!observer.has(&ObjectKey::host(Kind::ForeignRrsets, "shop", "service-web")));
-    assert!(observer.has(&ObjectKey::host(Kind::ForeignRrsets, "shop", "mail")));
+    assert!(!observer.has(&ObjectKey::host(ResourceKind::DnsEndpoint(EndpointFamily::KubeFed), "shop", "service-web")));
+    assert!(observer.has(&ObjectKey::host(ResourceKind::DnsEndpoint(EndpointFamily::KubeFed), "shop", "mail")));
     // A status change causes no observation of the record.
     federation.host.put(record("ServiceDNSRecord", &json!({"dns": [], "domain": "other"})));
     let batch = observer.next().await;
@@ -87,7 +84,9 @@ async fn a_missing_crd_gives_a_finding_until_it_is_installed() {
         .host
         .put(json!({"apiVersion": DNS, "kind": "Domain", "metadata": {"name": "example", "namespace": SYSTEM},
         "domain": "example.com"}));
-    observer.until("it is noticed", |observer| observer.has(&ObjectKey::host(Kind::Domain, SYSTEM, "example"))).await;
+    observer
+        .until("it is noticed", |observer| observer.has(&ObjectKey::host(ResourceKind::Domain, SYSTEM, "example")))
+        .await;
     observer.report("no finding", |report| report.findings.is_empty()).await;
 }
 
@@ -103,11 +102,12 @@ async fn a_host_only_server_uses_record_statuses() {
     let mut observer = federation.observe();
     observer.next().await;
     let item = LoadBalancerItem { ip: Some("192.0.2.1".into()), hostname: None };
-    let expected = Fact::ServiceStatus(vec![("us".into(), vec![item])]);
-    for kind in [Kind::ServiceStatus, Kind::IngressStatus] {
-        assert_eq!(observer.objects[&ObjectKey::host(kind, "shop", "web")].fact, expected);
+    let expected = Resource::ServiceStatus(vec![("us".into(), vec![item])]);
+    for kind in [ResourceKind::ServiceStatus, ResourceKind::IngressStatus] {
+        assert_eq!(observer.objects[&ObjectKey::host(kind, "shop", "web")].resource, expected);
     }
-    let Fact::Cluster(fact) = &observer.objects[&ObjectKey::host(Kind::Cluster, SYSTEM, "us")].fact else {
+    let Resource::Cluster(fact) = &observer.objects[&ObjectKey::host(ResourceKind::Cluster, SYSTEM, "us")].resource
+    else {
         panic!("it is a cluster");
     };
     assert_eq!((fact.region.as_deref(), fact.availability_zones.as_slice()), (Some("us"), &["us1".into()][..]));
@@ -115,7 +115,7 @@ async fn a_host_only_server_uses_record_statuses() {
     federation.host.delete("servicednsrecords", "shop", "web");
     observer
         .until("status and record are gone", |observer| {
-            [Kind::ServiceStatus, Kind::ServiceRecord]
+            [ResourceKind::ServiceStatus, ResourceKind::ServiceRecord]
                 .iter()
                 .all(|kind| !observer.has(&ObjectKey::host(*kind, "shop", "web")))
         })
@@ -132,7 +132,7 @@ async fn secrets_are_watched_by_name_and_read_one_by_one() {
     assert!((1..=2).contains(&read), "{read}");
     assert!(federation.host.writes().is_empty(), "a source writes nothing");
     let secret_objects =
-        observer.objects.keys().filter(|key| key.kind == Kind::Member && key.name.contains("token")).count();
+        observer.objects.keys().filter(|key| key.kind == ResourceKind::Member && key.name.contains("token")).count();
     assert_eq!(secret_objects, 0);
 }
 
@@ -142,7 +142,7 @@ async fn host_recovery_ends_local_cordons_but_probes_do_not() {
     federation.options.health.period = std::time::Duration::from_millis(50);
     let mut observer = federation.observe();
     observer.next().await;
-    let us = ObjectKey::host(Kind::Cluster, SYSTEM, "us");
+    let us = ObjectKey::host(ResourceKind::Cluster, SYSTEM, "us");
     observer.until("the cluster is known", |observer| observer.has(&us)).await;
     observer
         .report("its probe has ended", |report| {
@@ -151,7 +151,7 @@ async fn host_recovery_ends_local_cordons_but_probes_do_not() {
         .await;
     while observer.batches.try_recv().is_ok() {}
     let c = ClusterName::from("us");
-    observer.engine.ask_cordon(&c, true, None);
+    observer.engine.request_cordon(&c, true, None);
     federation.host.fail("/", Fault::Status(503));
     federation.host.cut_watches();
     observer
@@ -159,12 +159,8 @@ async fn host_recovery_ends_local_cordons_but_probes_do_not() {
         .await;
     // The member fails its probes, which is reported as an observation of its KubeFedCluster.
     federation.member("us").set_readyz(Some((500, "no")));
-    observer.until(
-        "the member is not Ready",
-        |observer| matches!(&observer.objects[&us].fact, Fact::Cluster(fact) if Health::of(fact) == Health::NotReady),
-    )
-    .await;
-    assert!(observer.engine.asked_cordons().contains_key(&c), "a probe does not end the cordon");
+    observer.until("the member is not Ready", |observer| observer.health("us") == Some(Health::NotReady)).await;
+    assert!(observer.engine.facts().asked_cordons().contains_key(&c), "a probe does not end the cordon");
     observer.objects.clear();
     federation.host.clear_faults();
     observer
@@ -173,7 +169,7 @@ async fn host_recovery_ends_local_cordons_but_probes_do_not() {
             report.host.kinds.iter().all(|kind| kind.error.is_none())
         })
         .await;
-    observer.until("the local cordon ends", |observer| observer.engine.asked_cordons().is_empty()).await;
+    observer.until("the local cordon ends", |observer| observer.engine.facts().asked_cordons().is_empty()).await;
     assert!(
         observer.objects.keys().all(|key| *key == us),
         "nothing else is repeated: {:?}",
@@ -191,7 +187,7 @@ async fn listing_one_api_group_deletes_no_dnsendpoint_of_another() {
                 {"dnsName": "mail.example.com", "recordType": "A", "recordTTL": 60, "targets": ["192.0.2.1"]}]}})
     };
     federation.host.put(endpoint("externaldns.k8s.io", "mail"));
-    let mail = ObjectKey::foreign("shop", "mail", "externaldns.k8s.io");
+    let mail = ObjectKey::host(ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns), "shop", "mail");
     let mut observer = federation.observe();
     observer.until("it is read", |observer| observer.has(&mail)).await;
     let known = observer.objects.clone().into_iter().collect();
@@ -208,6 +204,10 @@ async fn listing_one_api_group_deletes_no_dnsendpoint_of_another() {
     observer.report("the other group is listed", is_listed("DNSEndpoint")).await;
     // This event arrives after all changes from the list.
     federation.host.put(endpoint("multiclusterdns.kubefed.io", "web"));
-    observer.until("it is read", |observer| observer.has(&ObjectKey::host(Kind::ForeignRrsets, "shop", "web"))).await;
+    observer
+        .until("it is read", |observer| {
+            observer.has(&ObjectKey::host(ResourceKind::DnsEndpoint(EndpointFamily::KubeFed), "shop", "web"))
+        })
+        .await;
     assert!(observer.has(&mail) && observer.gone.is_empty(), "{:?}", observer.gone);
 }

@@ -10,5 +10,6 @@ mod health;
 mod host;
 mod members;
 mod outages;
+mod released;
 mod traffic;
 mod turns;

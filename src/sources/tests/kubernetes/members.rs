@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use mcdns_core::{
-    check::FindingCode,
-    model::{ClusterName, Fact, Kind, LoadBalancerItem, NodeFact, ObjectKey, Timestamp},
+use mcdns_model::{
+    ClusterName, LoadBalancerItem, NodeFact, ObjectKey, Resource, ResourceKind, Timestamp, check::FindingCode,
 };
 use serde_json::json;
-use support::api_server::{ApiServer, Fault, Resource, member_resources};
+use support::api_server::{self, ApiServer, Fault, member_resources};
 
 use crate::harness::{Federation, Observer, SYSTEM, cluster, service};
 
-fn member_key(cluster: &str, kind: Kind, name: &str) -> ObjectKey {
+fn member_key(cluster: &str, kind: ResourceKind, name: &str) -> ObjectKey {
     ObjectKey::member(&ClusterName::from(cluster), kind, "shop", name)
 }
 
@@ -43,16 +42,22 @@ async fn the_first_batch_holds_the_host_and_all_members() {
     assert!(first.first);
     for name in ["eu", "us"] {
         let item = LoadBalancerItem { ip: Some("192.0.2.1".into()), hostname: None };
-        assert_eq!(observer.objects[&member_key(name, Kind::Service, "web")].fact, Fact::LoadBalancer(vec![item]));
-        assert!(observer.has(&member_key(name, Kind::EndpointSlice, "web-1")));
+        assert_eq!(
+            observer.objects[&member_key(name, ResourceKind::Service, "web")].resource,
+            Resource::LoadBalancer(vec![item])
+        );
+        assert!(observer.has(&member_key(name, ResourceKind::EndpointSlice, "web-1")));
         let node = NodeFact { region: Some(name.into()), availability_zone: Some(format!("{name}1").into()) };
-        assert_eq!(observer.objects[&ObjectKey::member(&name.into(), Kind::Node, "", "n1")].fact, Fact::Node(node));
+        assert_eq!(
+            observer.objects[&ObjectKey::member(&name.into(), ResourceKind::Node, "", "n1")].resource,
+            Resource::Node(node)
+        );
         assert!(observer.has(&ObjectKey::observed_member(&name.into())));
-        assert!(!observer.has(&member_key(name, Kind::Service, "other")));
+        assert!(!observer.has(&member_key(name, ResourceKind::Service, "other")));
         let verdict = &observer.verdicts[&ClusterName::from(name)];
         assert_eq!((verdict.ready.reason, verdict.region.as_deref()), ("ClusterReady", Some(name)));
     }
-    assert!(observer.has(&ObjectKey::host(Kind::Domain, SYSTEM, "example")));
+    assert!(observer.has(&ObjectKey::host(ResourceKind::Domain, SYSTEM, "example")));
     assert!(first.observations.is_sorted_by_key(|observation| observation.key.clone()));
 }
 
@@ -72,14 +77,16 @@ async fn only_the_changed_object_is_reported_and_only_once() {
         }
     };
     let keys: Vec<&ObjectKey> = batch.observations.iter().map(|observation| &observation.key).collect();
-    assert_eq!(keys, [&member_key("us", Kind::Service, "web")]);
+    assert_eq!(keys, [&member_key("us", ResourceKind::Service, "web")]);
     // mcdns ignores this annotation. The deletion that follows gives the test an event to wait for.
     let mut annotated = service("web", "192.0.2.9");
     annotated["metadata"]["annotations"] = json!({"a": "b"});
     member.put(annotated);
     assert!(member.delete("services", "shop", "api"));
-    observer.until("the deletion", |observer| observer.gone.contains(&member_key("us", Kind::Service, "api"))).await;
-    assert_eq!(observer.gone, [member_key("us", Kind::Service, "api")]);
+    observer
+        .until("the deletion", |observer| observer.gone.contains(&member_key("us", ResourceKind::Service, "api")))
+        .await;
+    assert_eq!(observer.gone, [member_key("us", ResourceKind::Service, "api")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -92,7 +99,7 @@ async fn an_object_that_loses_its_label_is_gone() {
     let mut unlabelled = service("web", "192.0.2.1");
     unlabelled["metadata"]["labels"] = json!({});
     member.put(unlabelled);
-    observer.until("it is gone", |observer| !observer.has(&member_key("us", Kind::Service, "web"))).await;
+    observer.until("it is gone", |observer| !observer.has(&member_key("us", ResourceKind::Service, "web"))).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -104,8 +111,9 @@ async fn a_server_without_streaming_lists_is_listed_in_pages() {
         member.put(service(&format!("web-{number:04}"), "192.0.2.1"));
     }
     let mut observer = federation.observe();
-    let services =
-        |observer: &crate::harness::Observer| observer.objects.keys().filter(|key| key.kind == Kind::Service).count();
+    let services = |observer: &crate::harness::Observer| {
+        observer.objects.keys().filter(|key| key.kind == ResourceKind::Service).count()
+    };
     observer.until("all services", |observer| services(observer) == 1201).await;
     assert_eq!(member.requests("/api/v1/services?labelSelector=kubefed.io/managed=true&limit=500"), 3);
     observer
@@ -127,10 +135,12 @@ async fn a_server_whose_streams_begin_with_an_error_is_listed_at_once() {
         }
         let mut observer = federation.observe();
         observer
-            .until(&format!("a list after {fault:?}"), |observer| observer.has(&member_key("us", Kind::Service, "web")))
+            .until(&format!("a list after {fault:?}"), |observer| {
+                observer.has(&member_key("us", ResourceKind::Service, "web"))
+            })
             .await;
         member.put(service("api", "192.0.2.2"));
-        observer.until("a change", |observer| observer.has(&member_key("us", Kind::Service, "api"))).await;
+        observer.until("a change", |observer| observer.has(&member_key("us", ResourceKind::Service, "api"))).await;
         observer
             .report("streaming is off, without findings", |report| {
                 report.host.streaming_lists == Some(false) && report.findings.is_empty()
@@ -142,7 +152,7 @@ async fn a_server_whose_streams_begin_with_an_error_is_listed_at_once() {
 #[tokio::test(start_paused = true)]
 async fn endpoints_are_used_if_slices_are_not_served() {
     let federation = Federation::new(&[]);
-    let old: Vec<Resource> =
+    let old: Vec<api_server::Resource> =
         member_resources().into_iter().filter(|one| one.plural == "services" || one.plural == "endpoints").collect();
     let member = ApiServer::new(old);
     federation.members.lock().expect("no panic").insert("us".to_owned(), member.clone());
@@ -153,7 +163,7 @@ async fn endpoints_are_used_if_slices_are_not_served() {
         "subsets": [{"addresses": [{"ip": "10.0.0.1"}]}]}));
     let mut observer = federation.observe();
     observer.until("it is observed", |observer| observer.has(&ObjectKey::observed_member(&"us".into()))).await;
-    assert!(observer.has(&member_key("us", Kind::Endpoints, "web")));
+    assert!(observer.has(&member_key("us", ResourceKind::Endpoints, "web")));
 }
 
 #[tokio::test(start_paused = true)]
@@ -166,8 +176,8 @@ async fn controller_managed_endpoints_are_skipped_if_slices_are_served() {
     }
     let mut observer = federation.observe();
     observer.next().await;
-    assert!(observer.has(&member_key("us", Kind::Endpoints, "somebody")));
-    assert!(!observer.has(&member_key("us", Kind::Endpoints, "endpoint-controller")));
+    assert!(observer.has(&member_key("us", ResourceKind::Endpoints, "somebody")));
+    assert!(!observer.has(&member_key("us", ResourceKind::Endpoints, "endpoint-controller")));
 }
 
 #[tokio::test(start_paused = true)]
@@ -186,10 +196,10 @@ async fn recovered_objects_stay_until_their_member_is_listed() {
     let first = observer.next().await;
     assert!(first.first && observer.gone.is_empty(), "{:?}", observer.gone);
     member.clear_faults();
-    let gone = member_key("us", Kind::Service, "api");
+    let gone = member_key("us", ResourceKind::Service, "api");
     observer.until("the list says that it is gone", |observer| !observer.has(&gone)).await;
     assert_eq!(observer.gone, [gone]);
-    assert!(observer.has(&member_key("us", Kind::Service, "web")));
+    assert!(observer.has(&member_key("us", ResourceKind::Service, "web")));
 }
 
 #[tokio::test(start_paused = true)]
@@ -202,14 +212,14 @@ async fn deleting_a_kubefedcluster_removes_the_member_and_its_objects() {
     observer.next().await;
     assert!(federation.host.delete("kubefedclusters", SYSTEM, "eu"));
     observer.until("the member is gone", |observer| !observer.has(&ObjectKey::observed_member(&"eu".into()))).await;
-    assert!(!observer.has(&member_key("eu", Kind::Service, "web")));
-    assert!(!observer.has(&ObjectKey::host(Kind::Cluster, SYSTEM, "eu")));
-    assert!(observer.has(&member_key("us", Kind::Service, "web")));
+    assert!(!observer.has(&member_key("eu", ResourceKind::Service, "web")));
+    assert!(!observer.has(&ObjectKey::host(ResourceKind::Cluster, SYSTEM, "eu")));
+    assert!(observer.has(&member_key("us", ResourceKind::Service, "web")));
     assert!(observer.handle.member_client(&"eu".into()).is_none());
     assert!(observer.handle.member_client(&"us".into()).is_some());
     // The cluster returns as a new member.
     federation.host.put(cluster("eu"));
-    observer.until("it is back", |observer| observer.has(&member_key("eu", Kind::Service, "web"))).await;
+    observer.until("it is back", |observer| observer.has(&member_key("eu", ResourceKind::Service, "web"))).await;
 }
 
 /// The global DNS name of Service shop/web.
@@ -357,12 +367,12 @@ async fn watches_resume_without_a_relist_after_a_token_change() {
     let lists = member.requests("sendInitialEvents=true");
     federation.secret("us", "second");
     member.put(service("api", "192.0.2.2"));
-    observer.until("the change", |observer| observer.has(&member_key("us", Kind::Service, "api"))).await;
+    observer.until("the change", |observer| observer.has(&member_key("us", ResourceKind::Service, "api"))).await;
     while member.requests("watch=true") < watches + 4 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert_eq!(member.requests("sendInitialEvents=true"), lists, "nothing is listed again");
     member.put(service("last", "192.0.2.3"));
-    observer.until("the next change", |observer| observer.has(&member_key("us", Kind::Service, "last"))).await;
+    observer.until("the next change", |observer| observer.has(&member_key("us", ResourceKind::Service, "last"))).await;
     assert!(observer.gone.is_empty());
 }

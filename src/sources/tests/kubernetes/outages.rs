@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mcdns_api::StandingKind;
-use mcdns_core::model::{ClusterName, Kind, ObjectKey};
+use mcdns_model::{ClusterName, ObjectKey, ResourceKind};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
@@ -11,7 +11,7 @@ use support::api_server::{ApiServer, Fault};
 use crate::harness::{Federation, Observer, service};
 
 fn key(name: &str) -> ObjectKey {
-    ObjectKey::member(&ClusterName::from("us"), Kind::Service, "shop", name)
+    ObjectKey::member(&ClusterName::from("us"), ResourceKind::Service, "shop", name)
 }
 
 fn record(name: &str) -> Value {
@@ -117,7 +117,7 @@ async fn a_restored_host_is_listed_again_and_the_writer_learns_of_every_object()
     host.put(record("unchanged"));
     host.put(record("lost"));
     let mut observer = federation.observe();
-    let lost = ObjectKey::host(Kind::ServiceRecord, "shop", "lost");
+    let lost = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "lost");
     observer.until("it is read", |observer| observer.has(&lost)).await;
     host.fail("limit=", Fault::Cut);
     host.cut_watches();

@@ -1,9 +1,8 @@
 //! Tests the watches of TrafficPolicies and Drains, and *auxiliary objects*: extra data derived from a watched object,
 //! such as a Node's networks.
 
-use mcdns_core::{
-    check::Severity,
-    model::{Extension, ExtensionKind, Kind, NamespacedName, ObjectKey, RecordKey, RecordKind, Scope},
+use mcdns_model::{
+    NamespacedName, ObjectKey, RecordId, RecordKind, Resource, ResourceKind, check::Severity, traffic::PolicyStatus,
 };
 use mcdns_sources::kubernetes::Report;
 use serde_json::{Value, json};
@@ -50,12 +49,15 @@ fn active_passive() -> Federation {
     federation
 }
 
-fn key(kind: ExtensionKind) -> ObjectKey {
-    kind.host_key("shop", "web")
+fn key(kind: ResourceKind) -> ObjectKey {
+    ObjectKey::host(kind, "shop", "web")
 }
 
-fn extension(observer: &Observer, key: &ObjectKey) -> Option<Extension> {
-    Extension::from_fact(&observer.objects.get(key)?.fact)
+fn policy_status(observer: &Observer, key: &ObjectKey) -> Option<PolicyStatus> {
+    match &observer.objects.get(key)?.resource {
+        Resource::PolicyStatus(status) => Some(PolicyStatus::clone(status)),
+        _ => None,
+    }
 }
 
 fn restart(federation: &Federation, observer: Observer) -> Observer {
@@ -75,17 +77,17 @@ async fn an_invalid_edit_keeps_the_policy_and_status_updates_continue() {
     let federation = active_passive();
     let mut observer = federation.observe();
     until_answer(&mut observer, &["192.0.2.1"]).await;
-    let (spec, status) = (key(ExtensionKind::TrafficPolicy), key(ExtensionKind::PolicyStatus));
-    let (valid, first_status) = (observer.objects[&spec].clone(), extension(&observer, &status));
+    let (spec, status) = (key(ResourceKind::TrafficPolicy), key(ResourceKind::PolicyStatus));
+    let (valid, first_status) = (observer.objects[&spec].clone(), policy_status(&observer, &status));
     assert!(valid.origin.is_none() && valid.uid.is_some() && first_status.is_some());
 
     federation.host.put(policy(&all_zero(), &active("eu")));
-    observer.until("a new status", |observer| extension(observer, &status) != first_status).await;
+    observer.until("a new status", |observer| policy_status(observer, &status) != first_status).await;
     observer = restart(&federation, observer);
     observer.report("the refusal", |report| !report.findings.is_empty()).await;
     until_answer(&mut observer, &["192.0.2.1"]).await;
     assert!(observer.objects[&spec] == valid && observer.has(&status));
-    let [refusal] = &observer.handle.diagnostics()[..] else { panic!("{:?}", observer.handle.diagnostics()) };
+    let [refusal] = &observer.handle.findings()[..] else { panic!("{:?}", observer.handle.findings()) };
     assert_eq!((refusal.key(), refusal.severity), (Some(&spec), Severity::Error));
     assert_eq!(refusal.message, "all weights are 0; the last valid version stays in force");
 
@@ -105,7 +107,7 @@ async fn a_recreated_policy_inherits_nothing() {
     federation.host.put(policy(&all_zero(), &json!({"records": "invalid"})));
     let mut observer = federation.observe_with_state(known);
     until_answer(&mut observer, &["192.0.2.1", "192.0.2.2"]).await;
-    assert!(!observer.has(&key(ExtensionKind::PolicyStatus)));
+    assert!(!observer.has(&key(ResourceKind::PolicyStatus)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,14 +177,15 @@ async fn refusals_of_a_starting_api_server_do_not_mean_that_no_policies_exist() 
         .await;
     federation.host.clear_faults();
     observer.next().await;
-    assert!(observer.has(&key(ExtensionKind::TrafficPolicy)));
+    assert!(observer.has(&key(ResourceKind::TrafficPolicy)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn status_pools_substitute_for_unread_members() {
     let pool = |cluster: &str, ip: &str, ready: u32| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}, "readyEndpoints": ready});
     let (us, eu) = (pool("us", "192.0.2.1", 2), pool("eu", "192.0.2.2", 7));
-    let web = RecordKey { kind: RecordKind::Service, name: NamespacedName::new("shop", "web") };
+    let web = RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web"));
+    let pools_key = web.pools_key().expect("a record object");
     for host_only in [true, false] {
         let mut federation = active_passive();
         federation.options.host_only = host_only;
@@ -191,12 +194,12 @@ async fn status_pools_substitute_for_unread_members() {
         federation.member("eu").fail("/api", Fault::Status(403));
         let mut observer = federation.observe();
         observer.next().await;
-        let pools = observer.engine.record_pools(&web).expect("a record with a policy");
+        let pools = observer.engine.inspect().pools_of(&web).expect("a record with a policy");
         let eu = pools.iter().find(|pool| &*pool.cluster == "eu").expect("a pool that status.dns lacks");
         assert_eq!((eu.items[0].ip.as_deref(), eu.ready_endpoints.total), (Some("192.0.2.2"), Some(7)));
-        assert_eq!(observer.has(&web.pools_key()), host_only);
+        assert_eq!(observer.has(&pools_key), host_only);
         federation.host.put(record(&json!({"dns": [us]})));
-        observer.until("no pools", |observer| !observer.has(&web.pools_key())).await;
+        observer.until("no pools", |observer| !observer.has(&pools_key)).await;
     }
 }
 
@@ -206,7 +209,7 @@ async fn an_auxiliary_object_changes_only_with_its_content_and_is_deleted_with_i
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {"podCIDR": "10.1.0.0/24"},
             "status": {"conditions": [{"type": "Ready", "lastHeartbeatTime": heartbeat.to_string()}]}})
     };
-    let networks = |name| ExtensionKind::NodeNetworks.key(Scope::Member("us".into()), "", name);
+    let networks = |name| ObjectKey::member(&"us".into(), ResourceKind::NodeNetworks, "", name);
     let federation = Federation::new(&["us"]);
     let us = federation.member("us");
     us.put(node("a", 0));
@@ -217,7 +220,7 @@ async fn an_auxiliary_object_changes_only_with_its_content_and_is_deleted_with_i
     us.put(node("b", 0));
     while !observer.has(&networks("b")) {
         let batch = observer.next().await;
-        let of_a = batch.observations.iter().find(|one| one.key.plain_name().0 == "a");
+        let of_a = batch.observations.iter().find(|one| &*one.key.name == "a");
         assert!(of_a.is_none(), "a heartbeat is not a change: {of_a:?}");
     }
     let nodes = |report: &Report| report.members.get("us")?.kinds.last().map(|nodes| nodes.objects);
@@ -228,5 +231,7 @@ async fn an_auxiliary_object_changes_only_with_its_content_and_is_deleted_with_i
     us.delete("nodes", "", "a");
     let mut observer = federation.observe_with_state(known);
     observer.until("the deletion is detected after the restart", |observer| !observer.has(&networks("a"))).await;
-    assert!(observer.has(&networks("b")) && observer.has(&ObjectKey::member(&"us".into(), Kind::Node, "", "b")));
+    assert!(
+        observer.has(&networks("b")) && observer.has(&ObjectKey::member(&"us".into(), ResourceKind::Node, "", "b"))
+    );
 }

@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_core::{
-    discovery::SourceKind,
-    model::{ClusterName, ConditionStatus, Kind, ObjectKey},
-};
+use mcdns_model::{ClusterName, ConditionStatus, ObjectKey, ResourceKind, discovery::SourceKind};
 use support::api_server::{ApiServer, Fault};
 
 use crate::harness::{Federation, service};
@@ -24,7 +21,7 @@ fn join(federation: &Federation, prefix: &str, count: usize) -> Vec<ApiServer> {
 }
 
 fn web(cluster: &str) -> ObjectKey {
-    ObjectKey::member(&ClusterName::from(cluster), Kind::Service, "shop", "web")
+    ObjectKey::member(&ClusterName::from(cluster), ResourceKind::Service, "shop", "web")
 }
 
 /// Returns how many members have a hanging list, which the server logs with status 504.

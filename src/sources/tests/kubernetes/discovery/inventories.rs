@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use data_encoding::BASE64;
-use mcdns_core::{
-    discovery::{CLUSTER_NAME_LABEL, DiscoveryOptions, Inventories, SourceKind},
-    model::{ClusterFact, ExtensionKind, Fact, Kind, Object, ObjectKey, Observation},
+use mcdns_model::{
+    ClusterFact, Inventories, Object, ObjectKey, Observation, Resource, ResourceKind,
+    discovery::{CLUSTER_NAME_LABEL, DiscoveryOptions, SourceKind},
 };
 use mcdns_sources::kubernetes::Report;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use support::api_server::{ApiServer, Resource};
+use support::api_server::{self, ApiServer};
 
 use super::fixture::Files;
 use crate::harness::{Federation, Observer, SYSTEM, service};
@@ -41,7 +41,7 @@ fn federation(joined: &[&str], argocd: &[&str]) -> Federation {
 }
 
 fn has_service(observer: &Observer, cluster: &str, namespace: &str) -> bool {
-    observer.has(&ObjectKey::member(&cluster.into(), Kind::Service, namespace, "web"))
+    observer.has(&ObjectKey::member(&cluster.into(), ResourceKind::Service, namespace, "web"))
 }
 
 #[tokio::test]
@@ -97,7 +97,7 @@ async fn a_duplicate_is_ignored_until_the_other_member_leaves() {
     let federation = federation(&["us"], &["twin"]);
     for name in ["us", "twin"] {
         let member = federation.member(name);
-        member.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
+        member.add_resource(api_server::Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
         member
             .put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "uid": "same"}}));
         member.put(service("web", "192.0.2.1"));
@@ -117,7 +117,7 @@ async fn a_duplicate_is_ignored_until_the_other_member_leaves() {
 async fn a_cluster_that_was_joined_twice_gets_a_finding() {
     let federation = crate::harness::Federation::new(&["ohio-1", "ohio-2"]);
     for member in ["ohio-1", "ohio-2"].map(|name| federation.member(name)) {
-        member.add_resource(Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
+        member.add_resource(api_server::Resource { api_version: "v1", kind: "Namespace", plural: "namespaces" });
         member.put_yaml("{apiVersion: v1, kind: Namespace, metadata: {name: kube-system, uid: same}}");
     }
     let mut observer = federation.observe();
@@ -188,14 +188,14 @@ fn names_that_collide_or_are_unusable_get_findings() {
 fn entry((inventory, name, version): (usize, bool, u8)) -> Observation {
     let name = if name { "a" } else { "b" };
     let key = [
-        ObjectKey::host(Kind::Cluster, SYSTEM, name),
-        ExtensionKind::KarmadaCluster.host_key("", name),
-        ExtensionKind::ArgoCluster.host_key("argocd", name),
-        ExtensionKind::FlomeshCluster.host_key("", name),
+        ObjectKey::host(ResourceKind::Cluster, SYSTEM, name),
+        ObjectKey::host(ResourceKind::KarmadaCluster, "", name),
+        ObjectKey::host(ResourceKind::ArgoCluster, "argocd", name),
+        ObjectKey::host(ResourceKind::FlomeshCluster, "", name),
     ];
     let labels = [(CLUSTER_NAME_LABEL.to_owned(), if version == 1 { "a" } else { "b" }.to_owned())].into();
-    let fact = Fact::Cluster(ClusterFact { labels, ..ClusterFact::default() });
-    Observation { key: key[inventory].clone(), object: (version > 0).then(|| Arc::new(Object::new(fact))) }
+    let resource = Resource::Cluster(Box::new(ClusterFact { labels, ..ClusterFact::default() }));
+    Observation { key: key[inventory].clone(), object: (version > 0).then(|| Arc::new(Object::new(resource))) }
 }
 
 proptest! {

@@ -1,9 +1,9 @@
 //! Tests the discovery source `karmada`, which reads Karmada's Clusters, ResourceBindings and resource templates.
 
-use mcdns_core::{
+use mcdns_model::{
+    ObjectKey, ResourceKind,
     discovery::{KarmadaMembers, SourceKind},
     health::Health,
-    model::ExtensionKind,
 };
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource};
@@ -324,10 +324,10 @@ async fn a_member_that_cannot_be_read_stays_ready_and_is_judged_by_its_replicas(
     federation.member("k1").set_readyz(Some((503, "no route to the member")));
     let mut observer = federation.observe_with_state(known);
     observer.until("the replicas count", |observer| has(observer, &BOTH)).await;
-    assert_eq!(observer.cluster("k1").map(Health::of), Some(Health::Ready));
+    assert_eq!(observer.health("k1"), Some(Health::Ready));
     assert_eq!(observer.gone, []);
-    let diagnostics = observer.handle.diagnostics();
-    let entry = ExtensionKind::KarmadaCluster.host_key("", "k1");
+    let diagnostics = observer.handle.findings();
+    let entry = ObjectKey::host(ResourceKind::KarmadaCluster, "", "k1");
     let finding = diagnostics.iter().find(|one| one.key() == Some(&entry)).expect("a finding");
     assert!(finding.message.contains("cannot read this cluster") && finding.message.contains("Karmada"), "{finding:?}");
 }

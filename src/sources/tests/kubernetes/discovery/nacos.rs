@@ -1,8 +1,8 @@
 //! The source `nacos`, from parsed services to answers. The end-to-end tests read a real server.
 
-use mcdns_core::{
+use mcdns_model::{
+    Object, ObjectKey, Observation, Resource, ResourceKind,
     discovery::{NacosFact, NacosInstance, SourceKind},
-    model::{Extension, ExtensionKind, Object, Observation},
 };
 use proptest::prelude::*;
 
@@ -19,9 +19,9 @@ fn vm(octet: u8, weight: u32) -> NacosInstance {
 fn report(files: &mut Files, name: &str, instances: Option<Vec<NacosInstance>>) {
     let exists = instances.is_some();
     let fact = NacosFact::new("public", "DEFAULT_GROUP", name, instances.unwrap_or_default());
-    let key = ExtensionKind::NacosService.host_key("shop", &fact.id);
-    let object = exists.then(|| Object::new(Extension::Nacos(fact.into()).to_fact()).into());
-    files.engine.observe(&[Observation { key, object }], Some(files.now));
+    let key = ObjectKey::host(ResourceKind::NacosService, "shop", &fact.id);
+    let object = exists.then(|| Object::new(Resource::Nacos(fact.into())).into());
+    files.engine.load(&[Observation { key, object }], Some(files.now));
 }
 
 #[test]

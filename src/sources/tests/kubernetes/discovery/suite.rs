@@ -15,9 +15,8 @@ use std::{
 use mcdns_core::{
     discovery::{ClusterSetOptions, DiscoveryOptions, KarmadaMembers},
     dns::OwnerName,
-    model::{Object, ObjectKey},
 };
-use mcdns_model::collections::SortedSet;
+use mcdns_model::{Object, ObjectKey, collections::SortedSet};
 use rstest::rstest;
 use serde_json::json;
 use support::api_server::{ApiServer, Fault};
@@ -153,9 +152,8 @@ async fn disabled(mut clusters: Clusters) {
     clusters.federation.discovery = DiscoveryOptions::default();
     let mut observer = clusters.federation.observe_with_state(known);
     observer.next().await;
-    let mut kinds = observer.objects.keys().filter_map(ObjectKey::extension_kind);
     assert!(
-        !kinds.any(mcdns_core::model::ExtensionKind::is_discovered),
+        !observer.objects.keys().any(|key| key.kind.is_discovered()),
         "{:?}",
         observer.objects.keys().collect::<Vec<_>>()
     );
@@ -348,7 +346,7 @@ fn known(observer: &Observer) -> Vec<(ObjectKey, Arc<Object>)> {
 
 /// Returns all findings, and the host's watch error, if any.
 fn problems(observer: &Observer) -> String {
-    let findings = observer.handle.diagnostics().into_iter().chain(observer.engine.diagnostics());
+    let findings = observer.handle.findings().into_iter().chain(observer.engine.inspect().diagnose());
     let host = observer.handle.reports().borrow().host.trouble();
     findings.map(|one| one.finding.to_string()).chain(host).collect::<Vec<_>>().join("\n")
 }
