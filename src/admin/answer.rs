@@ -118,10 +118,7 @@ mod tests {
     use std::sync::Arc;
 
     use mcdns_engine::{Engine, Options};
-    use mcdns_model::{
-        HostAddressesFact,
-        compat::{Fact, Object, ObjectKey, Observation},
-    };
+    use mcdns_model::{HostAddressesFact, ObjectKey, Observation, Resource};
     use mcdns_sources::directory::{self, Directory};
 
     use super::*;
@@ -135,17 +132,17 @@ mod tests {
 
         fn observe(&mut self, observations: &[Observation]) {
             let now = mcdns_runtime::now();
-            let mut update = self.0.observe(observations, Some(now));
-            self.1.commit(&mut self.0, &mut update, false, now).unwrap();
+            let mut update = self.0.load(observations, Some(now));
+            self.1.commit_update(&mut self.0, &mut update, false, now).unwrap();
         }
     }
 
     /// The objects of the demo, with one more host for its ingress.
     fn demo(host: &str) -> Vec<Observation> {
-        let (_, mut demo) =
-            Directory::open("../../deploy/demo/two-regions", directory::Options::default()).expect("the demo");
+        let mut demo =
+            Directory::new("../../deploy/demo/two-regions", directory::Options::default()).load().expect("the demo");
         for object in demo.observations.iter_mut().filter_map(|one| one.object.as_mut()) {
-            if let Fact::IngressRecord(fact) = &mut Arc::make_mut(object).fact {
+            if let Resource::IngressRecord(fact) = &mut Arc::make_mut(object).resource {
                 fact.hosts.push(host.to_owned());
             }
         }
@@ -183,12 +180,10 @@ mod tests {
         let rcodes = |federation: &Federation| waiting.map(|name| rcode(federation, name));
         assert_eq!(rcodes(&federation), ["SERVFAIL"; 3]);
         assert_eq!(rcode(&federation, "other.example.com"), "NXDOMAIN");
-        let hosts: Vec<Arc<str>> = federation.0.host_names().cloned().collect();
+        let hosts: Vec<Arc<str>> = federation.0.inspect().host_names().cloned().collect();
         let fact = HostAddressesFact { addresses: vec![[192, 0, 2, 1].into()], ttl: None };
-        let resolved = |host: &Arc<str>| Observation {
-            key: ObjectKey::host_addresses(host),
-            object: Some(Arc::new(Object::new(Fact::HostAddresses(fact.clone())))),
-        };
+        let resolved =
+            |host: &Arc<str>| Observation::new(ObjectKey::host_addresses(host), Resource::HostAddresses(fact.clone()));
         federation.observe(&hosts.iter().map(resolved).collect::<Vec<_>>());
         assert_eq!(rcodes(&federation), ["NOERROR"; 3]);
         assert_eq!(rcode(&federation, "other.example.com"), "NXDOMAIN");

@@ -252,3 +252,14 @@ fn the_same_change_at_two_names_during_a_restart_raises_the_serial_and_ends_the_
     assert_eq!(server.serial(), first + 2);
     assert!(differences(&server, first + 1, first + 2).is_empty(), "secondaries need the whole zone");
 }
+
+#[test]
+fn a_released_update_is_committed() {
+    let Server { mut engine, mut catalog } = Server::new(options(1, &["a 60 IN A 192.0.2.10"]));
+    let mut update = engine.observe(&[], Some(NOW));
+    catalog.commit(&mut engine, &mut update, false, NOW).unwrap();
+    let snapshot = catalog.store().load();
+    let zone = snapshot.zone(&"example.com".parse().unwrap()).expect("the zone is served");
+    assert!(zone.entry(&"a.example.com".parse().unwrap()).is_some());
+    assert!(!update.patch.is_empty(), "the caller gets the update back");
+}

@@ -74,7 +74,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
 /// Computes one size in this process. Returns the results as JSON: seconds, MB, and microseconds per change.
 pub(crate) fn inside(size: Size) -> anyhow::Result<Value> {
     let federation = Federation::new(size.shape())?;
-    let observations: Vec<_> = federation.observations().map(|observation| (&observation).into()).collect();
+    let observations: Vec<_> = federation.observations().collect();
     let mut computation = Computation::new();
     let start = Instant::now();
     computation.observe(&observations)?;
@@ -99,9 +99,9 @@ fn changes(federation: &Federation, computation: &mut Computation) -> anyhow::Re
     for number in 0..CHANGES / 2 {
         let record = u64::from(number) * u64::from(STRIDE) % records;
         let record = u32::try_from(record).unwrap_or_default();
-        computation.observe(&[(&federation.slice(record, 1, 1)).into()])?;
+        computation.observe(&[federation.slice(record, 1, 1)])?;
         for ready in [0, 1] {
-            let change = [(&federation.slice(record, 1, ready)).into()];
+            let change = [federation.slice(record, 1, ready)];
             let start = Instant::now();
             let changed = computation.observe(&change)?;
             times.push(start.elapsed().as_secs_f64() * 1e6);

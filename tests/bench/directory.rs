@@ -71,11 +71,10 @@ pub(crate) fn run_arguments(directory: &Path, address: SocketAddr, state: &Path)
 }
 
 #[cfg(test)]
-#[allow(deprecated, reason = "the generated federation consists of the released types")]
 mod tests {
     use std::{collections::BTreeMap, sync::Arc};
 
-    use mcdns_core::model::{Object, Observation};
+    use mcdns_model::{Object, Observation};
     use mcdns_sources::directory::{Directory, Options};
 
     use super::*;
@@ -94,7 +93,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let federation = Federation::new(Shape::LARGE.tenth().tenth()).expect("the shape is possible");
         federation.write(folder.path()).expect("it is written");
-        let (_directory, batch) = Directory::open(folder.path(), Options::default()).expect("it is read");
+        let batch = Directory::new(folder.path(), Options::default()).load().expect("it is read");
         assert_eq!(batch.findings, []);
         let (read, computed) = (by_key(batch.observations), by_key(federation.observations()));
         for (key, object) in &computed {

@@ -1,19 +1,17 @@
 //! Tests a restart while load balancer hostnames cannot be resolved, with a real engine and the in-memory publisher.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
-
 use std::sync::{Arc, Mutex};
 
 use mcdns_core::{
     dns::OwnerName,
-    model::{
-        ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, Fact, HostAddressesFact, IngressRecordFact,
-        Kind, LoadBalancerItem, Object, ObjectKey, Observation, Timestamp,
-    },
     plan::{GuardOptions, ManagerId, PlanOptions, RecordSet, SkipReason},
     records::{EmptyLevels, Engine, Options},
 };
 use mcdns_memory::{Memory, Store};
+use mcdns_model::{
+    ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, HostAddressesFact, IngressRecordFact,
+    LoadBalancerItem, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
+};
 use mcdns_publish::{EngineSource, PublishedZone, Scope};
 use tokio::sync::watch;
 
@@ -23,29 +21,33 @@ fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")
 }
 
-fn present(key: ObjectKey, fact: Fact) -> Observation {
-    Observation { key, object: Some(Arc::new(Object::new(fact))) }
-}
-
 /// An Ingress `www` behind lb1.test and lb2.test, each in a cluster, and `api` behind lb2.test alone.
 fn federation() -> Vec<Observation> {
     let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
-    let mut observations = vec![present(ObjectKey::host(Kind::Domain, SYSTEM, "galactic"), Fact::Domain(domain))];
+    let mut observations = vec![Observation::new(
+        ObjectKey::host(ResourceKind::Domain, SYSTEM, "galactic"),
+        Resource::Domain(domain.into()),
+    )];
     for record in ["www", "api"] {
         let hosts = vec![format!("{record}.example.com")];
-        let fact = Fact::IngressRecord(IngressRecordFact { hosts, ttl: 60 });
-        observations.push(present(ObjectKey::host(Kind::IngressRecord, "shop", record), fact));
+        let fact = Resource::IngressRecord(IngressRecordFact { hosts, ttl: 60 });
+        observations.push(Observation::new(ObjectKey::host(ResourceKind::IngressRecord, "shop", record), fact));
     }
     for (cluster, host, records) in [("c1", "lb1.test", &["www"][..]), ("c2", "lb2.test", &["www", "api"])] {
         let ready = Some(Condition { status: ConditionStatus::True, since: None, reason: None });
         let fact = ClusterFact { ready, region: Some(format!("r-{cluster}").into()), ..ClusterFact::default() };
-        observations.push(present(ObjectKey::host(Kind::Cluster, SYSTEM, cluster), Fact::Cluster(fact)));
+        observations.push(Observation::new(
+            ObjectKey::host(ResourceKind::Cluster, SYSTEM, cluster),
+            Resource::Cluster(fact.into()),
+        ));
         let cluster = ClusterName::from(cluster);
-        observations.push(present(ObjectKey::observed_member(&cluster), Fact::Member));
+        observations.push(Observation::new(ObjectKey::observed_member(&cluster), Resource::Member));
         for record in records {
             let items = vec![LoadBalancerItem { ip: None, hostname: Some(host.into()) }];
-            observations
-                .push(present(ObjectKey::member(&cluster, Kind::Ingress, "shop", record), Fact::LoadBalancer(items)));
+            observations.push(Observation::new(
+                ObjectKey::member(&cluster, ResourceKind::Ingress, "shop", record),
+                Resource::LoadBalancer(items),
+            ));
         }
     }
     observations
@@ -53,7 +55,10 @@ fn federation() -> Vec<Observation> {
 
 fn answer(host: &str, addresses: &[&str]) -> Observation {
     let addresses = addresses.iter().map(|address| address.parse().expect("an address")).collect();
-    present(ObjectKey::host_addresses(host), Fact::HostAddresses(HostAddressesFact { addresses, ttl: None }))
+    Observation::new(
+        ObjectKey::host_addresses(host),
+        Resource::HostAddresses(HostAddressesFact { addresses, ttl: None }),
+    )
 }
 
 /// A newly started process that publishes to the store.
@@ -67,7 +72,7 @@ struct Process {
 impl Process {
     fn start(store: &Store) -> Self {
         let mut engine = Engine::new(Options::default());
-        engine.observe(&federation(), None);
+        engine.load(&federation(), None);
         let manager: ManagerId = "prod".parse().expect("a manager");
         let (leads, leadership) = watch::channel(true);
         let publisher = Arc::new(Memory::new("memory", manager.clone(), store.clone()));
@@ -95,7 +100,7 @@ impl Process {
     }
 
     fn observe(&self, observation: Observation) {
-        self.engine.lock().expect("an unpoisoned lock").observe(&[observation], None);
+        self.engine.lock().expect("an unpoisoned lock").load(&[observation], None);
     }
 }
 

@@ -9,16 +9,14 @@ use std::{
 use mcdns_core::{
     discovery::{DiscoveryOptions, SourceKind},
     dns::OwnerName,
-    model::{
-        ClusterFact, Condition, ConditionStatus, DomainFact, Extension, ExtensionKind, Fact, HostAddressesFact, Kind,
-        Object, ObjectKey, Observation, Scope as ObjectScope, Timestamp,
-    },
     plan::{GuardOptions, Plan, PlanOptions, WantedName, to_text},
     records::{EmptyLevels, Engine, Options},
     steering::Target,
 };
 use mcdns_model::{
-    ResourceKind,
+    ClusterFact, Condition, ConditionStatus, DomainFact, HostAddressesFact, ObjectKey, Observation, Resource,
+    ResourceKind, Scope as ObjectScope, Timestamp,
+    discovery::{ServiceFact, SliceFact},
     report::{ListId, Substitution},
 };
 use mcdns_plan::{Urgency, urgencies};
@@ -49,13 +47,8 @@ struct Clusters {
     changed: BTreeSet<OwnerName>,
 }
 
-fn present(key: ObjectKey, fact: Fact) -> Observation {
-    Observation { key, object: Some(Arc::new(Object::new(fact))) }
-}
-
-fn extension(kind: ExtensionKind, cluster: &str, object: &str, fact: Value) -> Observation {
-    let fact: Extension = serde_json::from_value(fact).expect("a fact");
-    present(kind.key(ObjectScope::Member(cluster.into()), "shop", object), fact.to_fact())
+fn member_key(cluster: &str, kind: ResourceKind, name: &str) -> ObjectKey {
+    ObjectKey::member(&cluster.into(), kind, "shop", name)
 }
 
 impl Clusters {
@@ -63,18 +56,18 @@ impl Clusters {
         let options = DiscoveryOptions { sources: [SourceKind::Annotations].into(), ..DiscoveryOptions::default() };
         let engine = Engine::new(Options::default()).with_discovery(options);
         let mut clusters = Self { engine: Arc::new(Mutex::new(engine)), changed: BTreeSet::new() };
-        let domain = Fact::Domain(DomainFact { domain: APEX.to_owned(), ..DomainFact::default() });
-        clusters.observe(&[present(ObjectKey::host(Kind::Domain, SYSTEM, "fed"), domain)]);
+        let domain = Resource::Domain(Box::new(DomainFact { domain: APEX.to_owned(), ..DomainFact::default() }));
+        clusters.observe(&[Observation::new(ObjectKey::host(ResourceKind::Domain, SYSTEM, "fed"), domain)]);
         for (host, address) in
             [(OHIO_LB, "52.9.0.1"), (TOKYO_LB, "52.9.0.2"), (CDN, "52.9.0.3"), (OTHER_LB, "52.9.0.4")]
         {
             let addresses = [address.parse::<IpAddr>().expect("an address")].into_iter().collect();
-            let fact = Fact::HostAddresses(HostAddressesFact { addresses, ttl: Some(60) });
-            clusters.observe(&[present(ObjectKey::host_addresses(host), fact)]);
+            let fact = Resource::HostAddresses(HostAddressesFact { addresses, ttl: Some(60) });
+            clusters.observe(&[Observation::new(ObjectKey::host_addresses(host), fact)]);
         }
         for cluster in ["a", "b", "c"] {
             clusters.set_cordoned(cluster, false);
-            clusters.observe(&[present(ObjectKey::observed_member(&cluster.into()), Fact::Member)]);
+            clusters.observe(&[Observation::new(ObjectKey::observed_member(&cluster.into()), Resource::Member)]);
         }
         clusters
     }
@@ -99,15 +92,15 @@ impl Clusters {
 
     fn observe(&mut self, observations: &[Observation]) {
         let mut engine = self.engine.lock().expect("an engine");
-        let update = engine.observe(observations, Some(Timestamp(0)));
-        let changed = engine.changed_names(&update);
+        let update = engine.load(observations, Some(Timestamp(0)));
+        let changed = engine.default_view().names_changed_by(&update);
         self.changed.extend(changed.into_values().flat_map(|zone| zone.names.into_keys()));
     }
 
     fn set_cordoned(&mut self, cluster: &str, cordoned: bool) {
         let ready = Some(Condition { status: ConditionStatus::True, since: None, reason: None });
-        let fact = Fact::Cluster(ClusterFact { ready, cordoned, ..ClusterFact::default() });
-        self.observe(&[present(ObjectKey::host(Kind::Cluster, SYSTEM, cluster), fact)]);
+        let fact = Resource::Cluster(Box::new(ClusterFact { ready, cordoned, ..ClusterFact::default() }));
+        self.observe(&[Observation::new(ObjectKey::host(ResourceKind::Cluster, SYSTEM, cluster), fact)]);
     }
 
     /// Writes a ready Service, given as `LOAD-BALANCER[,LOAD-BALANCER] KEY=VALUE...`. Its host name is that of the
@@ -125,14 +118,17 @@ impl Clusters {
         let annotations: BTreeMap<_, _> =
             pairs.map(|(key, value)| (format!("external-dns.kubernetes.io/{key}"), value)).collect();
         let annotated = json!({"annotations": annotations, "has_selector": true});
-        let fact = json!({"Service": {"kind": "LoadBalancer", "load_balancer": load_balancer, "annotated": annotated}});
+        let fact = json!({"kind": "LoadBalancer", "load_balancer": load_balancer, "annotated": annotated});
+        let fact: ServiceFact = serde_json::from_value(fact).expect("a Service");
         self.set_ready(cluster, service, true);
-        self.observe(&[extension(ExtensionKind::Service, cluster, service, fact)]);
+        let key = member_key(cluster, ResourceKind::DiscoveredService, service);
+        self.observe(&[Observation::new(key, Resource::Service(fact.into()))]);
     }
 
     fn set_ready(&mut self, cluster: &str, service: &str, is_ready: bool) {
-        let fact = json!({"Slice": {"service": service, "ready": u8::from(is_ready), "total": 1}});
-        self.observe(&[extension(ExtensionKind::Slice, cluster, service, fact)]);
+        let fact = SliceFact { service: service.into(), ready: is_ready.into(), total: 1, ..SliceFact::default() };
+        let key = member_key(cluster, ResourceKind::DiscoveredSlice, service);
+        self.observe(&[Observation::new(key, Resource::Slice(fact.into()))]);
     }
 
     fn source(&self) -> EngineSource {
@@ -338,7 +334,7 @@ async fn private_addresses_of_differing_targets_stay_out_of_a_public_zone(
     let mut clusters = Clusters::new();
     for (index, (cluster, target)) in (1..).zip(["a", "b"].into_iter().zip(targets)) {
         let fact = HostAddressesFact { addresses: [IpAddr::from([10, 0, 0, index])].into(), ttl: Some(60) };
-        clusters.observe(&[present(ObjectKey::host_addresses(target), Fact::HostAddresses(fact))]);
+        clusters.observe(&[Observation::new(ObjectKey::host_addresses(target), Resource::HostAddresses(fact))]);
         clusters.put(cluster, "web", &format!("52.0.0.1 target={target}"));
     }
     assert_eq!(zone.settle(&mut clusters).await, expected[0]);
@@ -490,8 +486,8 @@ async fn an_object_reaches_only_the_hosted_zone_that_it_selects(#[case] routing:
 #[tokio::test]
 async fn a_set_whose_target_does_not_resolve_keeps_its_weight() {
     let mut clusters = Clusters::new();
-    let no_addresses = Fact::HostAddresses(HostAddressesFact { addresses: [].into(), ttl: None });
-    clusters.observe(&[present(ObjectKey::host_addresses("blue.tunnel.test"), no_addresses)]);
+    let no_addresses = Resource::HostAddresses(HostAddressesFact { addresses: [].into(), ttl: None });
+    clusters.observe(&[Observation::new(ObjectKey::host_addresses("blue.tunnel.test"), no_addresses)]);
     clusters.put("a", "web", &format!("{} target=blue.tunnel.test", weighted("52.0.0.1", "blue", 100)));
     clusters.put("b", "web", &format!("{} target={CDN}", weighted("52.0.0.2", "green", 0)));
     let expected = "CNAME:blue=100 blue.tunnel.test., CNAME:green=0 shop.cdn.test.";
@@ -532,7 +528,7 @@ async fn the_task_of_a_zone_deletes_a_name_once_its_delay_is_over() {
     let handle = mcdns_publish::start(writer.zone, Arc::new(clusters.source()), permits, Timing::default());
     let report = handle.report();
     until(|| report.borrow().in_sync).await;
-    let key = ExtensionKind::Service.key(ObjectScope::Member("a".into()), "shop", "web");
+    let key = member_key("a", ResourceKind::DiscoveredService, "web");
     clusters.observe(&[Observation { key, object: None }]);
     let deleted = tokio::time::Instant::now();
     handle.compare();
@@ -545,8 +541,8 @@ async fn the_task_of_a_zone_deletes_a_name_once_its_delay_is_over() {
 async fn a_named_target_changes_between_a_cname_an_alias_and_addresses() {
     let mut zone = Zone::new();
     let mut clusters = Clusters::new();
-    let no_addresses = Fact::HostAddresses(HostAddressesFact { addresses: [].into(), ttl: None });
-    clusters.observe(&[present(ObjectKey::host_addresses("unresolved.tunnel.test"), no_addresses)]);
+    let no_addresses = Resource::HostAddresses(HostAddressesFact { addresses: [].into(), ttl: None });
+    clusters.observe(&[Observation::new(ObjectKey::host_addresses("unresolved.tunnel.test"), no_addresses)]);
     for (annotations, expected) in [
         ("target=unresolved.tunnel.test".to_owned(), "CNAME unresolved.tunnel.test."),
         (String::new(), "A 52.0.0.1"),

@@ -5,13 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::{
-    dns::OwnerName,
-    model::NamespacedName,
-    plan::WantedName,
-    steering::Target,
-    traffic::{ExternalTarget, TrafficPolicy},
-};
+use mcdns_core::{dns::OwnerName, model::NamespacedName, plan::WantedName, steering::Target};
+use mcdns_model::traffic::{ExternalTarget, Policy};
 use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
 use support::route53::{Action, Fault};
 
@@ -165,7 +160,7 @@ async fn an_external_target_of_an_older_policy_is_withheld() {
     publish(&mut a, &federation).await;
     b.run(35).await;
     let target = ExternalTarget { name: "old".into(), addresses: vec![[52, 0, 0, 7].into()], ..Default::default() };
-    federation.set_policy(Some(TrafficPolicy { external_targets: vec![target], ..policy("check") }));
+    federation.set_policy(Some(Policy { external_targets: vec![target], ..policy("check") }));
     let all = ["52.0.0.2", "52.0.0.1", "52.0.0.3"];
     for (version, failing) in [(10, 0..0), (10, 0..2), (10, 1..3), (10, 0..3), (30, 0..3)] {
         federation.fail(&all[failing]);

@@ -8,8 +8,8 @@ use mcdns_core::{
     model::Timestamp,
     plan::{GuardOptions, PlanOptions},
     records::EmptyLevels,
-    traffic::{Affinity, Drain, DrainPhase, HealthCheck, Protocol, TrafficPolicy, Weights},
 };
+use mcdns_model::traffic::{Affinity, CheckPolicy, Drain, DrainPhase, Policy, Protocol, Weights};
 use mcdns_publish::{Destination, Leadership, Limitation, PublishedZone, Publishing, Scope, Timing};
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -83,7 +83,7 @@ pub(crate) fn limitations(writer: &Writer) -> String {
 }
 
 /// Publishes a policy in a new zone; a second process must find nothing to change.
-pub(crate) async fn published(federation: &Federation, policy: TrafficPolicy, section: &Value) -> (Fixture, Writer) {
+pub(crate) async fn published(federation: &Federation, policy: Policy, section: &Value) -> (Fixture, Writer) {
     let fixture = Fixture::new();
     let mut writer = fixture.writer(section);
     federation.set_policy(Some(policy));
@@ -218,24 +218,24 @@ async fn a_standby_answers_a_family_that_the_primary_lacks_until_it_is_down() {
     assert_eq!((fixture.global(""), fixture.answers(GLOBAL, "AAAA", "", "")), ("1 100%".into(), " 100%".into()));
 }
 
-fn checked(change: impl FnOnce(&mut HealthCheck)) -> impl FnOnce(&mut TrafficPolicy) {
+fn checked(change: impl FnOnce(&mut CheckPolicy)) -> impl FnOnce(&mut Policy) {
     |policy| change(Arc::make_mut(policy.health_check.as_mut().expect("a check")))
 }
 
 #[rstest]
 #[case::grpc(THREE, checked(|check| check.protocol = Protocol::Grpc), "no gRPC", "1 75%, 2 25%", false)]
 #[case::statuses(THREE, checked(|check| check.expected_statuses = vec![(200, 200)]), "expectedStatuses", "1 75%, 2 25%", false)]
-#[case::delay(THREE, |policy: &mut TrafficPolicy| policy.failover.failback_delay = Duration::from_secs(9), "failbackDelay", "1 75%, 2 25%", false)]
-#[case::minimum(THREE, |policy: &mut TrafficPolicy| policy.failover.min_healthy_percent = 50, "minHealthyPercent", "1 75%, 2 25%", false)]
-#[case::affinity(THREE, |policy: &mut TrafficPolicy| policy.affinity = Affinity::ClientSubnet, "spec.affinity", "1 50%, 2 50%", true)]
-#[case::max_addresses(THREE, |policy: &mut TrafficPolicy| policy.max_addresses = NonZeroU16::new(1), "maxAddresses", "1 75%, 2 25%", true)]
-#[case::private("a r 52.0.0.1; b r 52.0.0.2; c r 10.0.0.3", |_: &mut TrafficPolicy| {}, "10.0.0.3 is not one", "1 75%, 2 25%", false)]
-#[case::families("a r 52.0.0.1 2600::1; b r 52.0.0.2; c r 52.0.0.3", |_: &mut TrafficPolicy| {}, "no AAAA", "1 75%, 2 25%", false)]
-#[case::outside_aws("a berlin 52.0.0.1; b eu-west-1 52.0.0.2; c r 52.0.0.3", |policy: &mut TrafficPolicy| policy.proximity = true, "a is not in an AWS region", "1 75%, 2 25%", true)]
+#[case::delay(THREE, |policy: &mut Policy| policy.failover.failback_delay = Duration::from_secs(9), "failbackDelay", "1 75%, 2 25%", false)]
+#[case::minimum(THREE, |policy: &mut Policy| policy.failover.min_healthy_percent = 50, "minHealthyPercent", "1 75%, 2 25%", false)]
+#[case::affinity(THREE, |policy: &mut Policy| policy.affinity = Affinity::ClientSubnet, "spec.affinity", "1 50%, 2 50%", true)]
+#[case::max_addresses(THREE, |policy: &mut Policy| policy.max_addresses = NonZeroU16::new(1), "maxAddresses", "1 75%, 2 25%", true)]
+#[case::private("a r 52.0.0.1; b r 52.0.0.2; c r 10.0.0.3", |_: &mut Policy| {}, "10.0.0.3 is not one", "1 75%, 2 25%", false)]
+#[case::families("a r 52.0.0.1 2600::1; b r 52.0.0.2; c r 52.0.0.3", |_: &mut Policy| {}, "no AAAA", "1 75%, 2 25%", false)]
+#[case::outside_aws("a berlin 52.0.0.1; b eu-west-1 52.0.0.2; c r 52.0.0.3", |policy: &mut Policy| policy.proximity = true, "a is not in an AWS region", "1 75%, 2 25%", true)]
 #[tokio::test]
 async fn unsupported_features_fall_back_to_static_records_and_are_reported(
     #[case] clusters: &str,
-    #[case] change: impl FnOnce(&mut TrafficPolicy),
+    #[case] change: impl FnOnce(&mut Policy),
     #[case] limitation: &str,
     #[case] answers: &str,
     #[case] has_checks: bool,
@@ -263,7 +263,7 @@ async fn small_changes_of_ready_endpoints_are_skipped() {
     let federation = Federation::service("a r 52.0.0.1; b r 52.0.0.2");
     federation.set_ready("a", 20);
     federation.set_ready("b", 20);
-    let policy = TrafficPolicy { weights: Some(Weights::ReadyEndpoints), ..TrafficPolicy::default() };
+    let policy = Policy { weights: Some(Weights::ReadyEndpoints), ..Policy::default() };
     let (fixture, mut writer) = published(&federation, policy, &json!({})).await;
     for (ready, expected) in [(21, "1 50%, 2 50%"), (60, "1 75%, 2 25%")] {
         federation.set_ready("a", ready);
@@ -294,7 +294,7 @@ async fn policy_transitions_leave_no_gap_and_no_orphans() {
     let transitions = shapes.iter().flat_map(|one| shapes.iter().map(move |other| [one, other]));
     for spec in scale::sample(transitions).flatten().chain(&shapes).chain([&""]) {
         let mut policy = policy(spec);
-        policy.health_check = policy.health_check.map(|_| Arc::new(HealthCheck::new(Protocol::Tcp, 80)));
+        policy.health_check = policy.health_check.map(|_| Arc::new(CheckPolicy::new(Protocol::Tcp, 80)));
         federation.set_policy((!spec.is_empty()).then_some(policy));
         writer.settle(&federation).await;
         let outcome = (fixture.lines(), fixture.marks(), fixture.service.health_checks().len());

@@ -154,13 +154,13 @@ async fn a_name_that_waits_for_checks_answers_and_fails_over(
     assert_eq!(fixture.calls("DeleteHealthCheck"), 0);
     for (failing, expected) in [(&["52.0.0.1"][..], "2 100%"), (&["52.0.0.1", "52.0.0.2"], "3 100%")] {
         let update = federation.fail(failing);
-        publishing.observed(&federation.engine(), &update);
+        publishing.note_update(&federation.engine(), &update);
         until(|| fixture.global("") == expected).await;
     }
     if fault.is_some() {
         fixture.service.clear_faults();
         let update = federation.fail(&[]);
-        publishing.observed(&federation.engine(), &update);
+        publishing.note_update(&federation.engine(), &update);
         until(|| fixture.global("52.0.0.2") == "1 100%").await;
     }
     fixture.assert_no_gap(&[GLOBAL]);

@@ -15,14 +15,15 @@ use mcdns_control::{
 };
 use mcdns_core::{
     check::{Diagnostic, Finding, FindingCode},
-    model::{
-        ClusterFact, DomainFact, Extension, ExtensionKind, Fact, Kind, LoadBalancerItem, NamespacedName, Object,
-        ObjectKey, Observation, PlacementFact, RecordKey, RecordKind, ServiceRecordFact, Timestamp,
-    },
-    records::{Engine, Options},
-    traffic::{Drain, DrainPhase, TargetRef, TrafficPolicy},
+    model::RecordKey,
 };
-use mcdns_model::view::View;
+use mcdns_engine::{Engine, Options};
+use mcdns_model::{
+    ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
+    RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
+    traffic::{Drain, DrainPhase, Policy},
+    view::View,
+};
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
 use tokio::{sync::watch, time::sleep};
@@ -99,11 +100,15 @@ impl Host {
         writer.stands_complete(&ALL);
         let host = Self { server, leader, writer, leadership };
         let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
-        host.observe(ObjectKey::host(Kind::Domain, "fed", "galactic"), Some(Object::new(Fact::Domain(domain))));
+        host.observe(
+            ObjectKey::host(ResourceKind::Domain, "fed", "galactic"),
+            Some(Object::new(Resource::Domain(domain.into()))),
+        );
         let ready = serde_json::from_value(json!({"status": "True"})).expect("a condition");
-        let cluster = Object::new(Fact::Cluster(ClusterFact { ready: Some(ready), ..ClusterFact::default() }));
+        let cluster =
+            Object::new(Resource::Cluster(Box::new(ClusterFact { ready: Some(ready), ..ClusterFact::default() })));
         for name in ["c1", "c2"] {
-            host.observe(ObjectKey::host(Kind::Cluster, "fed", name), Some(cluster.clone()));
+            host.observe(ObjectKey::host(ResourceKind::Cluster, "fed", name), Some(cluster.clone()));
         }
         host.add_record("web");
         host
@@ -116,12 +121,12 @@ impl Host {
             ServiceRecordFact { domain_ref: "galactic".into(), allow_without_endpoints: true, ..Default::default() };
         let placement = PlacementFact { clusters: Some(vec!["c1".into(), "c2".into()]), selector: None };
         let status = vec![("c1".into(), item("192.0.2.1")), ("c2".into(), item("192.0.2.2"))];
-        for (kind, fact) in [
-            (Kind::ServicePlacement, Fact::Placement(placement)),
-            (Kind::ServiceStatus, Fact::ServiceStatus(status)),
-            (Kind::ServiceRecord, Fact::ServiceRecord(record)),
+        for (kind, resource) in [
+            (ResourceKind::ServicePlacement, Resource::Placement(placement)),
+            (ResourceKind::ServiceStatus, Resource::ServiceStatus(status)),
+            (ResourceKind::ServiceRecord, Resource::ServiceRecord(record.into())),
         ] {
-            self.observe(ObjectKey::host(kind, "shop", name), Some(Object::new(fact)));
+            self.observe(ObjectKey::host(kind, "shop", name), Some(Object::new(resource)));
         }
     }
 
@@ -133,9 +138,9 @@ impl Host {
     fn observe(&self, key: ObjectKey, object: Option<Object>) {
         let mut state = self.state();
         let now = Some(state.now);
-        let update = state.engine.observe(&[Observation { key, object: object.map(Arc::new) }], now);
+        let update = state.engine.load(&[Observation { key, object: object.map(Arc::new) }], now);
         drop(state);
-        self.writer.touch(update.records, Urgency::Answers);
+        self.writer.touch(update.records.iter().map(RecordKey::from), Urgency::Answers);
         self.touch();
     }
 
@@ -143,11 +148,11 @@ impl Host {
         self.writer.touch_traffic(self.leader.traffic_objects());
     }
 
-    /// Reports the object at `path` with this spec, as the watch does.
-    fn watch(&self, path: &str, key: ObjectKey, spec: &Extension) {
+    /// Reports the object at `path` with these contents, as the watch does.
+    fn watch(&self, path: &str, key: ObjectKey, resource: Resource) {
         let metadata = &self.server.get(path).expect("an object")["metadata"];
         let (uid, object_generation) = (metadata["uid"].as_str().map(Arc::from), metadata["generation"].as_i64());
-        self.observe(key, Some(Object { uid, object_generation, ..Object::new(spec.to_fact()) }));
+        self.observe(key, Some(Object { uid, object_generation, ..Object::new(resource) }));
     }
 
     fn create(&self, path: &str) {
@@ -155,33 +160,37 @@ impl Host {
     }
 
     fn watch_policy(&self) {
-        let target_refs = vec![TargetRef { kind: RecordKind::Service, name: "web".into() }];
-        let policy = Extension::TrafficPolicy(Arc::new(TrafficPolicy { target_refs, ..TrafficPolicy::default() }));
-        self.watch(POLICY, ExtensionKind::TrafficPolicy.host_key("shop", "web"), &policy);
+        let targets = vec![RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web"))];
+        let policy = Resource::TrafficPolicy(Arc::new(Policy { targets, ..Policy::default() }));
+        self.watch(POLICY, ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), policy);
     }
 
     fn watch_verdicts(&self) {
-        let report = self.state().engine.policy_report(&NamespacedName::new("shop", "web")).expect("a policy");
+        let report =
+            self.state().engine.inspect().report_policy(&NamespacedName::new("shop", "web")).expect("a policy");
         self.watch(
             POLICY,
-            ExtensionKind::PolicyStatus.host_key("shop", "web"),
-            &Extension::PolicyStatus(report.status),
+            ObjectKey::host(ResourceKind::PolicyStatus, "shop", "web"),
+            Resource::PolicyStatus(report.status.into()),
         );
     }
 
     fn watch_drain(&self) {
-        let drain = Extension::Drain(Arc::new(Drain::new("c1".into())));
-        self.watch(DRAIN, ExtensionKind::Drain.host_key("fed", "c1"), &drain);
+        let drain = Resource::Drain(Arc::new(Drain::new("c1".into())), None);
+        self.watch(DRAIN, ObjectKey::host(ResourceKind::Drain, "fed", "c1"), drain);
     }
 
     async fn watch_schedule(&self) -> DrainPhase {
         let stored = drain::get(&self.server.client(), "fed", "c1").await.expect("an answer").expect("a Drain");
-        let (status, key) = (stored.status.expect("a schedule"), ExtensionKind::DrainStatus.host_key("fed", "c1"));
-        self.watch(DRAIN, key, &Extension::DrainStatus(status.clone()));
+        let (status, key) =
+            (stored.status.expect("a schedule"), ObjectKey::host(ResourceKind::DrainStatus, "fed", "c1"));
+        self.watch(DRAIN, key, Resource::DrainStatus(status.clone().into()));
         status.phase
     }
 
-    fn refuse(&self, key: ObjectKey, field: &str) {
+    fn refuse(&self, key: &ObjectKey, field: &str) {
+        // The public functions that compute a status take only released diagnostics.
+        let key = mcdns_core::model::ObjectKey::from(key);
         let finding = Finding { field: Some(field.to_owned()), ..Finding::new(FindingCode::WrongObject, "is invalid") };
         self.state().findings.push(Diagnostic { subject: Some(key.into()), ..finding.into() });
         self.touch();
@@ -288,7 +297,7 @@ async fn a_status_is_not_written_to_a_recreated_or_edited_object() {
 async fn a_refused_spec_names_its_field_and_keeps_the_verdicts_of_the_last_valid_one() {
     let host = Host::new();
     host.create(POLICY);
-    host.refuse(ExtensionKind::TrafficPolicy.host_key("shop", "web"), "spec.weights");
+    host.refuse(&ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), "spec.weights");
     let status = host.status(POLICY).await;
     assert_eq!(condition(&status, "Accepted")["message"], "spec.weights: is invalid");
     assert_eq!(status["records"], Value::Null);
@@ -311,7 +320,7 @@ async fn ready_follows_every_generation_whether_it_is_refused_or_not() {
         json!([ready["status"], ready["reason"], ready["observedGeneration"], status["observedGeneration"]])
     };
     let edit = |ttl: u32| host.server.edit(POLICY, |policy| policy["spec"] = json!({"ttl": ttl}));
-    let refuse = || host.refuse(ExtensionKind::TrafficPolicy.host_key("shop", "web"), "spec.weights");
+    let refuse = || host.refuse(&ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), "spec.weights");
     let accept = || {
         host.state().findings.clear();
         host.watch_policy();
@@ -372,9 +381,9 @@ async fn a_leader_that_knows_no_valid_spec_keeps_the_schedule() {
     host.create(DRAIN);
     host.watch_drain();
     let started = host.status(DRAIN).await;
-    let key = ExtensionKind::Drain.host_key("fed", "c1");
+    let key = ObjectKey::host(ResourceKind::Drain, "fed", "c1");
     host.observe(key.clone(), None);
-    host.refuse(key, "spec.over");
+    host.refuse(&key, "spec.over");
     let status = host.status(DRAIN).await;
     assert_eq!((&status["moveEndTime"], &status["phase"]), (&started["moveEndTime"], &started["phase"]));
     assert_eq!(condition(&status, "Drained")["reason"], "NotAccepted");
@@ -384,7 +393,7 @@ async fn a_leader_that_knows_no_valid_spec_keeps_the_schedule() {
 async fn drains_from_the_admin_port_are_not_written() {
     let host = Host::new();
     host.create(DRAIN);
-    host.state().engine.request_drain(&"c1".into(), Some(Drain::new("c1".into())), None);
+    host.state().engine.set_local_drain(&"c1".into(), Some(Drain::new("c1".into())), None);
     host.touch();
     assert_eq!(host.status(DRAIN).await, Value::Null);
 }
@@ -427,7 +436,7 @@ async fn pools_come_and_go_with_the_policy_and_wait_for_their_crd() {
     host.server.declare("pools", true);
     let pool = |cluster, ip| json!({"cluster": cluster, "loadBalancer": {"ingress": [{"ip": ip}]}});
     assert_eq!(host.status(&record).await["pools"], json!([pool("c1", "192.0.2.1"), pool("c2", "192.0.2.2")]));
-    host.observe(ExtensionKind::TrafficPolicy.host_key("shop", "web"), None);
+    host.observe(ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), None);
     assert_eq!(host.status(&record).await["pools"], Value::Null);
 }
 
@@ -479,10 +488,10 @@ async fn statuses_have_all_views_and_dnsendpoints_only_the_last() {
         [objects.record["status"]["dns"].clone(), json!(objects.endpoints[0])].map(addresses)
     };
     assert_eq!(written(), [[true, true], [false, true]]);
-    let id = mcdns_model::RecordId::from(&key("web"));
+    let id = RecordId::from(&key("web"));
     let mut record = host.state().engine.record_object(&id).expect("a record").clone();
     Arc::make_mut(&mut record).views = Some(mcdns_model::view::parse_annotation("192.0.2.1"));
-    let annotated = mcdns_model::Observation { key: id.object_key().expect("a key"), object: Some(record) };
+    let annotated = Observation { key: id.object_key().expect("a key"), object: Some(record) };
     host.state().engine.load(&[annotated], None);
     assert_eq!(written(), [[true, true], [false, false]]);
 }

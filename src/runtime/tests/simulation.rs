@@ -1,9 +1,10 @@
-//! Drives [`State::step`] with random changes of all sources, policies and drains, and with source failures, leader
+//! Drives [`State::process`] with random changes of all sources, policies and drains, and with source failures, leader
 //! changes, handovers and restarts. Some runs have [`views`].
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic")]
 
+mod compat;
 #[path = "../../engine/tests/generators.rs"]
 mod generators;
 mod linked_sites;
@@ -19,19 +20,17 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_core::{
-    answer::Snapshot,
-    check::FindingCode,
-    discovery::DiscoveryOptions,
-    dns::{OwnerName, Serial},
-    model::{ExtensionKind, Fact, HostWord, Kind, ObjectKey, Observation, RecordKey, Timestamp},
-    plan::WantedName,
-    records::{DeletionGuard, Engine, Options, zone_digest},
-    traffic::Drain,
+use mcdns_answer::Snapshot;
+use mcdns_dns::{OwnerName, Serial};
+use mcdns_engine::{DeletionGuard, Engine, Options, zone_digest};
+use mcdns_model::{
+    InventoryReport, ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp, check::FindingCode,
+    discovery::DiscoveryOptions, traffic::Drain, zone_serial::PublishedSerial,
 };
+use mcdns_plan::WantedName;
 use mcdns_runtime::{
-    Change, Commit, InitialSync, Input, OpenState, Overlay, Published, Role, Setup, SourceEvent, SourceId,
-    SourceStatus, State, Subscriber, internal,
+    InitialSync, Overlay, Role, SourceId, State,
+    internal::{Change, Commit, Input, OpenState, Setup, SourceEvent, SourceStatus, Subscriber},
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
@@ -102,7 +101,7 @@ fn event_with_discovery() -> impl Strategy<Value = Event> {
 struct Mirrors {
     patched: Snapshot,
     published: BTreeMap<OwnerName, WantedName>,
-    written: BTreeMap<RecordKey, Vec<WantedName>>,
+    written: BTreeMap<RecordId, Vec<WantedName>>,
     /// The objects as the engine has accepted them.
     accepted: BTreeMap<ObjectKey, Observation>,
 }
@@ -113,16 +112,16 @@ impl Subscriber for Mirrors {
         for update in &commit.updates {
             self.patched = self.patched.apply(&update.patch).unwrap();
             self.accepted.extend(update.accepted.iter().map(|one| (one.key.clone(), one.clone())));
-            if let Some(changed) = engine.changed_names(update).remove(&apex()) {
+            if let Some(changed) = engine.default_view().names_changed_by(update).remove(&apex()) {
                 if commit.initial || changed.whole_zone {
                     self.published = wanted(engine);
                 }
                 for owner in changed.names.into_keys().filter(|owner| *owner != apex()) {
                     self.published.remove(&owner);
-                    self.published.extend(engine.wanted_name(&apex(), &owner).map(|name| (owner, name)));
+                    self.published.extend(engine.default_view().wanted_name(&apex(), &owner).map(|name| (owner, name)));
                 }
             }
-            for key in update.records.iter().chain(engine.record_keys().filter(|_| update.all_records)) {
+            for key in update.records.iter().chain(engine.inspect().record_ids().filter(|_| update.all_records)) {
                 self.written.insert(key.clone(), names_of(engine, key));
             }
         }
@@ -143,7 +142,7 @@ struct Simulation {
     truth: BTreeMap<ObjectKey, Observation>,
     /// Changes that wait while the source is unreadable; `None` while it is readable.
     backlog: Option<BTreeMap<ObjectKey, Observation>>,
-    annotations: Vec<(String, Option<Published>)>,
+    annotations: Vec<(String, Option<PublishedSerial>)>,
 }
 
 impl Simulation {
@@ -151,18 +150,13 @@ impl Simulation {
     fn new(replicated: bool, has_views: bool, discovered: &[Draw]) -> Self {
         let mut objects: Vec<_> = federation().observations().collect();
         for object in objects.iter_mut().filter_map(|one| one.object.as_mut()) {
-            if let Fact::LoadBalancer(items) = &mut Arc::make_mut(object).fact {
+            if let Resource::LoadBalancer(items) = &mut Arc::make_mut(object).resource {
                 *items = views::load_balancer(items[0].ip.as_ref().unwrap().parse().unwrap(), has_views);
             }
         }
         let (mut discovery, mut deletion_guard) = Default::default();
         if !discovered.is_empty() {
-            objects.extend(
-                generators::base()
-                    .into_iter()
-                    .chain(discovered.iter().map(|draw| draw.observation()))
-                    .map(|one| Observation::from(&one)),
-            );
+            objects.extend(generators::base().into_iter().chain(discovered.iter().map(|draw| draw.observation())));
             (discovery, deletion_guard) = (generators::options(&SOURCES), generators::no_guard());
         }
         let truth: BTreeMap<_, _> = objects.into_iter().map(|one| (one.key.clone(), one)).collect();
@@ -173,7 +167,7 @@ impl Simulation {
             discovery,
             deletion_guard,
             now: START,
-            state: State::start(Setup::default(), Arc::default(), START).0,
+            state: State::from_setup(Setup::default(), Arc::default(), START).0,
             store: Arc::default(),
             mirrors: Mirrors::default(),
             backlog: Some(truth.clone()),
@@ -190,11 +184,13 @@ impl Simulation {
         match event {
             Event::Endpoints { record, cluster, ready } => self.change(federation().slice(record, cluster, ready)),
             Event::Record { index, exists } => {
-                let record = nth(Kind::ServiceRecord, index);
+                let record = nth(ResourceKind::ServiceRecord, index);
                 self.change(Observation { object: record.object.filter(|_| exists), ..record });
             }
-            Event::Cordon(index, cordoned) => self.step(Input::Cordon(nth(Kind::Cluster, index).key.name, cordoned)),
-            Event::Object(draw) => self.change((&draw.observation()).into()),
+            Event::Cordon(index, cordoned) => {
+                self.step(Input::Cordon(nth(ResourceKind::Cluster, index).key.name, cordoned));
+            }
+            Event::Object(draw) => self.change(draw.observation()),
             Event::Drain(number, starts) => {
                 let drain = Drain::new(format!("c{number}").into());
                 self.step(Input::Drain(drain.cluster.clone(), starts.then_some(drain)));
@@ -216,7 +212,7 @@ impl Simulation {
             }
             Event::FailedHandover => {
                 self.state.release().unwrap();
-                self.state.resume(Some(self.open()));
+                self.state.reattach(Some(self.open()));
             }
             Event::Restart => {
                 let refused = self.refused_policies();
@@ -229,12 +225,12 @@ impl Simulation {
                     state,
                     events,
                     replicated: self.replicated,
+                    views: views::settings(self.has_views),
                     ..Setup::default()
                 };
                 (self.store, self.mirrors) = Default::default();
-                let setup = internal::Setup { views: views::settings(self.has_views), ..setup.into() };
                 let (state, commit) = State::from_setup(setup, self.store.clone(), self.now);
-                self.mirrors.commit(&(&commit).into(), &state);
+                self.mirrors.commit(&commit, &state);
                 self.state = state;
                 // The state directory has no refused edits. A real source sends them again when it lists its objects.
                 for key in refused {
@@ -247,12 +243,12 @@ impl Simulation {
     /// The policies whose previous version stays in force, because their edit looks like a typo.
     fn refused_policies(&self) -> Vec<ObjectKey> {
         let refusals = self.state.sites().edits.findings();
-        refusals.map(|refusal| refusal.key().unwrap().into()).collect()
+        refusals.map(|refusal| refusal.key().unwrap().clone()).collect()
     }
 
     fn open(&self) -> OpenState {
         let (state, recovered, _) =
-            StateDirectory::open(&self.directory.path().join("state"), HistoryLimits::default()).unwrap();
+            StateDirectory::recover(&self.directory.path().join("state"), HistoryLimits::default()).unwrap();
         (Arc::new(state), recovered)
     }
 
@@ -275,7 +271,7 @@ impl Simulation {
     }
 
     fn step(&mut self, input: Input) {
-        let commit = self.state.step(input, self.now);
+        let commit = self.state.process(input, self.now);
         assert!(!commit.failed);
         assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
         self.mirrors.commit(&commit, &self.state);
@@ -288,13 +284,22 @@ impl Simulation {
     /// Builds a new engine from the source's current objects, to compare with the incremental result. Only state that
     /// the objects cannot supply, such as cordons, is copied from the running engine.
     fn rebuild(&self) -> Engine {
-        use ExtensionKind::{Gateway, GrpcRoute, HttpRoute, Ingress, KarmadaBinding, ListenerSet, Service, TlsRoute};
+        use ResourceKind::{
+            DiscoveredIngress, DiscoveredService, Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, TlsRoute,
+        };
         let refused = self.refused_policies();
         let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
             // These kinds keep parts of their previous version, such as the addresses of a status that was cleared.
             let keeps_history = matches!(
-                one.key.extension_kind(),
-                Some(Service | Ingress | Gateway | ListenerSet | HttpRoute | GrpcRoute | TlsRoute | KarmadaBinding)
+                one.key.kind,
+                DiscoveredService
+                    | DiscoveredIngress
+                    | Gateway
+                    | ListenerSet
+                    | HttpRoute
+                    | GrpcRoute
+                    | TlsRoute
+                    | KarmadaBinding
             );
             if keeps_history || refused.contains(&one.key) { &self.mirrors.accepted[&one.key] } else { one }.clone()
         });
@@ -308,7 +313,7 @@ impl Simulation {
             rebuilt.remember(engine.memory());
             rebuilt.remember_traffic(engine.traffic_memory());
         }
-        rebuilt.observe_with(&objects.collect::<Vec<_>>(), &HostWord::default(), discovers.then_some(self.now));
+        rebuilt.apply(&objects.collect::<Vec<_>>(), &InventoryReport::default(), discovers.then_some(self.now));
         rebuilt
     }
 
@@ -359,7 +364,7 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
         rebuilt.served().map(|view| steering(view.snapshot())).collect::<Vec<_>>()
     );
     assert_eq!(simulation.served().1, rebuilt.served().map(|view| digest(view.snapshot())).collect::<Vec<_>>());
-    // The mirrors read the released form of a commit, which has no views.
+    // The mirrors do not follow views.
     if has_views {
         return trace;
     }
@@ -373,7 +378,7 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
         names
     };
     assert_eq!(comparable(mirrors.published.clone()), comparable(wanted(&rebuilt)));
-    for key in rebuilt.record_keys().chain(mirrors.written.keys()) {
+    for key in rebuilt.inspect().record_ids().chain(mirrors.written.keys()) {
         assert_eq!(mirrors.written[key], names_of(&rebuilt, key));
     }
     trace
@@ -423,36 +428,38 @@ fn one_source_never_deletes_what_another_still_has() {
     let upper = SourceId("upper");
     let event = |source, objects| SourceEvent::new(source, vec![Change::Objects(objects, None)], None);
     let (overlay, events) =
-        (Some(Overlay::new(upper, &[], &[])), vec![event(SOURCE, federation().observations().collect())]);
+        (Some(Overlay::between(upper, &[], &[])), vec![event(SOURCE, federation().observations().collect())]);
     let setup = Setup { options: Some(Options::default()), overlay, events, ..Setup::default() };
-    let (mut state, _) = State::start(setup, Arc::default(), START);
-    let record = nth(Kind::ServiceRecord, 0);
+    let (mut state, _) = State::from_setup(setup, Arc::default(), START);
+    let record = nth(ResourceKind::ServiceRecord, 0);
     for (source, exists, records, duplicates) in
         [(upper, true, 4, 1), (upper, false, 4, 0), (upper, true, 4, 1), (SOURCE, false, 4, 0), (upper, false, 3, 0)]
     {
         let observation = Observation { key: record.key.clone(), object: record.object.clone().filter(|_| exists) };
-        state.step(Input::Source(event(source, vec![observation])), START);
-        let found = state.findings().iter().filter(|finding| finding.code == FindingCode::DuplicateObject).count();
-        assert_eq!((state.engine().record_keys().count(), found), (records, duplicates));
+        state.process(Input::Source(event(source, vec![observation])), START);
+        let found = state.diagnostics().iter().filter(|finding| finding.code == FindingCode::DuplicateObject).count();
+        assert_eq!((state.engine().inspect().record_ids().count(), found), (records, duplicates));
     }
 }
 
 #[test]
 fn a_new_replica_serves_no_snapshot_without_the_held_names() {
     let all: Vec<_> = Federation::new(Shape { records: 12, ..SHAPE }).unwrap().observations().collect();
-    let (records, rest): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|one| one.key.kind == Kind::ServiceRecord);
+    let (records, rest): (Vec<_>, Vec<_>) =
+        all.iter().cloned().partition(|one| one.key.kind == ResourceKind::ServiceRecord);
     let mut leader = Engine::new(Options::default());
-    leader.observe(&all, None);
-    leader.observe(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
+    leader.load(&all, None);
+    leader.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
 
     let event = |changes, synced| {
         let sync = Some(InitialSync { zones: synced, names: synced });
         SourceEvent::new(SOURCE, changes, Some(SourceStatus { sync, ..SourceStatus::default() }))
     };
     let setup = Setup { options: Some(Options::default()), events: vec![event(Vec::new(), false)], ..Setup::default() };
-    let (mut state, _) = State::start(setup, Arc::default(), START);
-    assert!(state.step(Input::SharedHolds(leader.shared_holds().for_server(false)), START).updates.is_empty());
-    let commit = state.step(Input::Source(event(vec![Change::Objects(rest, Some(HostWord::default()))], true)), START);
+    let (mut state, _) = State::from_setup(setup, Arc::default(), START);
+    assert!(state.process(Input::SharedHolds(leader.shared_holds().for_server(false)), START).updates.is_empty());
+    let commit =
+        state.process(Input::Source(event(vec![Change::Objects(rest, Some(InventoryReport::default()))], true)), START);
     assert_eq!((commit.updates.len(), digest(state.engine().snapshot())), (1, digest(leader.snapshot())));
     assert_eq!(state.status(START).holds, leader.holds());
 }
@@ -465,7 +472,7 @@ fn federation() -> Federation {
     Federation::new(SHAPE).unwrap()
 }
 
-fn nth(kind: Kind, index: usize) -> Observation {
+fn nth(kind: ResourceKind, index: usize) -> Observation {
     federation().observations().filter(|one| one.key.kind == kind).nth(index).unwrap()
 }
 
@@ -486,6 +493,7 @@ fn steering(snapshot: &Snapshot) -> BTreeMap<OwnerName, String> {
 /// All names except the apex, whose SOA publishers do not write.
 fn wanted(engine: &Engine) -> BTreeMap<OwnerName, WantedName> {
     engine
+        .default_view()
         .wanted_names(&apex())
         .into_iter()
         .filter(|name| name.owner != apex())
@@ -493,6 +501,12 @@ fn wanted(engine: &Engine) -> BTreeMap<OwnerName, WantedName> {
         .collect()
 }
 
-fn names_of(engine: &Engine, key: &RecordKey) -> Vec<WantedName> {
-    engine.names_of_record(key).values().flatten().filter_map(|owner| engine.wanted_name(&apex(), owner)).collect()
+fn names_of(engine: &Engine, key: &RecordId) -> Vec<WantedName> {
+    engine
+        .inspect()
+        .names_by_zone(key)
+        .values()
+        .flatten()
+        .filter_map(|owner| engine.default_view().wanted_name(&apex(), owner))
+        .collect()
 }

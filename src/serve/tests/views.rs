@@ -3,16 +3,16 @@
 //! Each cluster imports a Service under its own address. The source address of a query identifies the client's cluster,
 //! and so selects the version of the zone (the *view*) that answers.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
-
 use std::{net::SocketAddr, sync::Arc};
 
-use mcdns_core::{
-    answer::Snapshot,
+use mcdns_answer::{
+    Patch, Snapshot,
     clients::{ClientNetwork, ClientOptions},
-    discovery::{ClusterSetOptions, DiscoveryOptions, ImportedPort, McsFact, SourceKind, imports_listed},
-    model::{ClusterFact, Extension, ExtensionKind, Fact, Kind, Object, ObjectKey, Observation, Scope},
-    records::{Engine, Options},
+};
+use mcdns_core::records::{Engine, Options};
+use mcdns_model::{
+    ObjectKey, Observation, Resource, ResourceKind,
+    discovery::{ClusterSetOptions, DiscoveryOptions, ImportedPort, McsFact, SourceKind},
 };
 use mcdns_serve::{Client, Policy, Responder, Transport};
 
@@ -31,26 +31,26 @@ fn served(read: &[&str]) -> Snapshot {
     let cluster_set = Some(ClusterSetOptions { zone: name("clusterset.local"), cluster: "ohio".into() });
     let options = DiscoveryOptions { sources: [SourceKind::ClusterSet].into(), cluster_set, ..Default::default() };
     let mut engine = Engine::new(Options::default()).with_discovery(options);
-    let observed = |key, fact| Observation { key, object: Some(Arc::new(Object::new(fact))) };
     let mut networks = Vec::new();
     for (index, cluster) in (0..).zip(CLUSTERS) {
-        let key = ObjectKey::host(Kind::Cluster, &engine.options().system_namespace, cluster);
-        engine.observe(&[observed(key, Fact::Cluster(ClusterFact::default()))], None);
+        let key = ObjectKey::host(ResourceKind::Cluster, &engine.facts().options().system_namespace, cluster);
+        engine.load(&[Observation::new(key, Resource::Cluster(Box::default()))], None);
         let ports = vec![ImportedPort { name: "http".into(), protocol: "TCP".into(), number: 80 }];
         let import = McsFact::ClusterSetIp { addresses: vec![[192, 0, 2, index].into()], ports };
-        let key = ExtensionKind::ServiceImport.key(Scope::Member(cluster.into()), "shop", "web");
-        engine.observe(&[observed(key, Extension::Mcs(import.into()).to_fact())], None);
+        let key = ObjectKey::member(&cluster.into(), ResourceKind::ServiceImport, "shop", "web");
+        engine.load(&[Observation::new(key, Resource::Mcs(import.into()))], None);
         if read.contains(&cluster) {
-            engine.observe(&[imports_listed(&cluster.into())], None);
+            engine.load(&[Observation::imports_listed(&cluster.into())], None);
         }
         let cidr = format!("10.{index}.0.0/16").parse().expect("a network");
         networks.push(ClientNetwork { cidr, cluster: Some(cluster.into()), region: None, availability_zone: None });
     }
-    let clients = engine.client_map(&ClientOptions { networks, ..ClientOptions::default() }, None);
+    let clients = engine.facts().client_map(&ClientOptions { networks, ..ClientOptions::default() }, None);
     let zones = [zone("example.com", &format!("www CNAME {WEB}."))].into();
-    let patch = mcdns_core::answer::Patch { zones, ..Default::default() };
-    let snapshot = engine.snapshot().apply(&patch).expect("a good patch").with_clients(Arc::new(clients));
-    engine.unread_cluster_set().into_iter().fold(snapshot, |snapshot, unread| snapshot.with_other(unread))
+    let patch = Patch { zones, ..Default::default() };
+    let view = engine.default_view();
+    let snapshot = view.snapshot().apply(&patch).expect("a good patch").with_clients(Arc::new(clients));
+    view.unread_cluster_set().into_iter().fold(snapshot, |snapshot, unread| snapshot.with_other(unread))
 }
 
 fn from(address: &str) -> Client {

@@ -1,12 +1,10 @@
 //! Property test of damaged state files: intact lines survive, the serial never goes back, and the damage is reported.
 
-use std::{collections::BTreeMap, fs, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
-use mcdns_core::{
-    dns::{OwnerName, Serial},
-    model::{Fact, HostAddressesFact, Object, ObjectKey, Observation, Timestamp},
-};
-use mcdns_state::{Change, HistoryLimits, Recovered, StateDirectory, StateWarning};
+use mcdns_dns::{OwnerName, Serial};
+use mcdns_model::{HostAddressesFact, ObjectKey, Observation, Resource, Timestamp};
+use mcdns_state::{Change, HistoryLimits, StateDirectory, StateWarning, internal::Recovered};
 use proptest::{
     prelude::*,
     sample::Index,
@@ -135,8 +133,8 @@ fn crashed_directory() -> (BTreeMap<&'static str, Vec<u8>>, Serial) {
             std::thread::yield_now();
         }
         let key = ObjectKey::host_addresses(&format!("object-{number}"));
-        let object = Object::new(Fact::HostAddresses(HostAddressesFact { addresses: Vec::new(), ttl: None }));
-        state.record_observations(&[Observation { key, object: Some(Arc::new(object)) }]);
+        let resource = Resource::HostAddresses(HostAddressesFact { addresses: Vec::new(), ttl: None });
+        state.record_objects(&[Observation::new(key, resource)]);
         recovered.history.record(Change {
             at: Timestamp(0),
             generation: 1,
@@ -161,7 +159,7 @@ fn items(recovered: &Recovered) -> Vec<String> {
 }
 
 fn open(path: &Path) -> (StateDirectory, Recovered, Vec<StateWarning>) {
-    StateDirectory::open(path, HistoryLimits::default()).expect("damage never prevents a start")
+    StateDirectory::recover(path, HistoryLimits::default()).expect("damage never prevents a start")
 }
 
 fn lines(content: &[u8]) -> Vec<&[u8]> {

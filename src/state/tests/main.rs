@@ -2,5 +2,6 @@
 
 #![allow(deprecated, reason = "the tests cover the released interface too")]
 
+mod compat;
 mod damage;
 mod fuzz;

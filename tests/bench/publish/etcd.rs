@@ -51,14 +51,13 @@ pub(super) fn publisher(etcd: &Etcd) -> anyhow::Result<Arc<dyn Publisher>> {
 }
 
 /// Measures the time from passing an endpoint change to the engine until CoreDNS gives the new answer.
-#[allow(deprecated, reason = "the generated federation consists of the released types")]
 pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let etcd = Etcd::start().await;
     let coredns = CoreDns::start(&etcd, &[APEX]);
     let federation = Federation::new(SHAPE)?;
     let mut engine = Engine::new(Options::default());
     let observations: Vec<_> = federation.observations().collect();
-    engine.observe(&observations, None);
+    engine.load(&observations, None);
     let engine = Arc::new(Mutex::new(engine));
     let asked = engine.clone();
     let with: WithEngine = Arc::new(move |ask| {
@@ -95,9 +94,9 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
         let began = Instant::now();
         {
             let mut engine = engine.lock().map_err(|_| anyhow!("the engine has failed"))?;
-            let update = engine.observe(&[federation.slice(record, 0, ready)], None);
+            let update = engine.load(&[federation.slice(record, 0, ready)], None);
             ensure!(!update.patch.is_empty(), "change {change} changes nothing");
-            publishing.observed(&engine, &update);
+            publishing.note_update(&engine, &update);
         }
         loop {
             if answers(&socket, &query)? == wanted {

@@ -1,6 +1,5 @@
 //! What mcdns publishes to etcd is answered by CoreDNS as mcdns answers it itself.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
 #![allow(clippy::panic, reason = "helpers of tests fail so")]
 
 use std::{
@@ -13,10 +12,10 @@ use hickory_proto::rr::RecordType;
 use interop::{CoreDns, PATIENCE, ask, queries};
 use mcdns_core::{
     dns::OwnerName,
-    model::{Fact, LoadBalancerItem, Object, Observation, Timestamp},
     plan::{GuardOptions, ManagerId, PlanOptions},
     records::{EmptyLevels, Engine, Options},
 };
+use mcdns_model::{LoadBalancerItem, Observation, Resource, Timestamp};
 use mcdns_publish::{
     Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine,
     battery::{TestSite, Wishes},
@@ -50,7 +49,7 @@ fn manager() -> ManagerId {
 /// Every second record has IPv6 addresses as well.
 fn dual_stack(observation: Observation) -> Observation {
     let Some(object) = observation.object.as_deref() else { return observation };
-    let Fact::LoadBalancer(items) = &object.fact else { return observation };
+    let Resource::LoadBalancer(items) = &object.resource else { return observation };
     if !observation.key.name.ends_with(['0', '2', '4', '6', '8']) {
         return observation;
     }
@@ -61,7 +60,7 @@ fn dual_stack(observation: Observation) -> Observation {
         LoadBalancerItem { ip: Some(ip.into()), hostname: None }
     });
     let items = items.iter().cloned().chain(more).collect();
-    let object = Object { fact: Fact::LoadBalancer(items), ..object.clone() };
+    let object = object.with_resource(Resource::LoadBalancer(items));
     Observation { key: observation.key.clone(), object: Some(Arc::new(object)) }
 }
 
@@ -77,9 +76,9 @@ impl Program {
     async fn start(federation: &Federation, etcd: &Etcd) -> Self {
         let mut engine = Engine::new(Options::default());
         let observations: Vec<_> = federation.observations().map(dual_stack).collect();
-        let update = engine.observe(&observations, None);
+        let update = engine.load(&observations, None);
         assert!(update.refused.is_empty(), "{:?}", update.refused);
-        let store = Arc::new(SnapshotStore::new(engine.snapshot().clone()));
+        let store = Arc::new(SnapshotStore::new(engine.default_view().snapshot().clone()));
         let listener = Listener::plain(SocketAddr::from(([127, 0, 0, 1], 0)));
         let server = Server::bind(&[listener], 1, &store, &PolicyStore::default()).expect("a server");
         let engine = Arc::new(Mutex::new(engine));
@@ -115,7 +114,7 @@ impl Program {
     /// Names that have records, without the apex.
     fn names(&self) -> Vec<OwnerName> {
         let engine = self.engine.lock().expect("nobody has failed");
-        let wanted = engine.wanted_names(&apex());
+        let wanted = engine.default_view().wanted_names(&apex());
         wanted.into_iter().filter(|wanted| !wanted.is_apex()).map(|wanted| wanted.owner).collect()
     }
 }

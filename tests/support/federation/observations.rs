@@ -2,9 +2,9 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use mcdns_core::model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, Fact, Kind, LoadBalancerItem, Object,
-    ObjectKey, Observation, Scope, ServiceRecordFact,
+use mcdns_model::{
+    ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointsFact, LoadBalancerItem, Object, ObjectKey,
+    Observation, Resource, ResourceKind, Scope, ServiceRecordFact,
 };
 
 use super::{APEX, CREATED, Cluster, DOMAIN, Federation, SYSTEM_NAMESPACE, Shard};
@@ -35,17 +35,23 @@ impl Federation {
         let fact = ServiceRecordFact { domain_ref: DOMAIN.into(), ..ServiceRecordFact::default() };
         observation(
             Scope::Host,
-            Kind::ServiceRecord,
+            ResourceKind::ServiceRecord,
             self.namespace(record),
             self.service(record),
-            Fact::ServiceRecord(fact),
+            Resource::ServiceRecord(fact.into()),
         )
     }
 }
 
 fn domain() -> Observation {
     let fact = DomainFact { domain: APEX.to_owned(), ..DomainFact::default() };
-    observation(Scope::Host, Kind::Domain, &SYSTEM_NAMESPACE.into(), &DOMAIN.into(), Fact::Domain(fact))
+    observation(
+        Scope::Host,
+        ResourceKind::Domain,
+        &SYSTEM_NAMESPACE.into(),
+        &DOMAIN.into(),
+        Resource::Domain(fact.into()),
+    )
 }
 
 fn cluster(cluster: &Cluster) -> Observation {
@@ -56,17 +62,23 @@ fn cluster(cluster: &Cluster) -> Observation {
         availability_zones: vec![cluster.availability_zone.clone()],
         ..ClusterFact::default()
     };
-    observation(Scope::Host, Kind::Cluster, &SYSTEM_NAMESPACE.into(), &cluster.name, Fact::Cluster(fact))
+    observation(
+        Scope::Host,
+        ResourceKind::Cluster,
+        &SYSTEM_NAMESPACE.into(),
+        &cluster.name,
+        Resource::Cluster(fact.into()),
+    )
 }
 
 /// Tells the engine that a member cluster is being read. This is not a Kubernetes object, so it has no creation time.
 fn member(cluster: &Cluster) -> Observation {
-    Observation { key: ObjectKey::observed_member(&cluster.name), object: Some(Arc::new(Object::new(Fact::Member))) }
+    Observation::new(ObjectKey::observed_member(&cluster.name), Resource::Member)
 }
 
 fn service(shard: &Shard<'_>) -> Observation {
     let item = LoadBalancerItem { ip: Some(shard.load_balancer.to_string().into()), hostname: None };
-    in_member(shard, Kind::Service, shard.service, Fact::LoadBalancer(vec![item]))
+    in_member(shard, ResourceKind::Service, shard.service, Resource::LoadBalancer(vec![item]))
 }
 
 fn slice(shard: &Shard<'_>, ready: usize) -> Observation {
@@ -76,15 +88,21 @@ fn slice(shard: &Shard<'_>, ready: usize) -> Observation {
         .enumerate()
         .map(|(index, address)| Endpoint { address: Some(Ipv4Addr::from_bits(address).into()), ready: index < ready });
     let fact = EndpointsFact { service: shard.service.clone(), endpoints: endpoints.collect() };
-    in_member(shard, Kind::EndpointSlice, &shard.slice_name().into(), Fact::Endpoints(fact))
+    in_member(shard, ResourceKind::EndpointSlice, &shard.slice_name().into(), Resource::Endpoints(fact))
 }
 
-fn in_member(shard: &Shard<'_>, kind: Kind, name: &Arc<str>, fact: Fact) -> Observation {
-    observation(Scope::Member(shard.cluster.name.clone()), kind, shard.namespace, name, fact)
+fn in_member(shard: &Shard<'_>, kind: ResourceKind, name: &Arc<str>, resource: Resource) -> Observation {
+    observation(Scope::Member(shard.cluster.name.clone()), kind, shard.namespace, name, resource)
 }
 
-fn observation(scope: Scope, kind: Kind, namespace: &Arc<str>, name: &Arc<str>, fact: Fact) -> Observation {
-    let object = Object { created: Some(CREATED), object_generation: Some(1), ..Object::new(fact) };
+fn observation(
+    scope: Scope,
+    kind: ResourceKind,
+    namespace: &Arc<str>,
+    name: &Arc<str>,
+    resource: Resource,
+) -> Observation {
+    let object = Object { created: Some(CREATED), object_generation: Some(1), ..Object::new(resource) };
     Observation {
         key: ObjectKey { scope, kind, namespace: namespace.clone(), name: name.clone() },
         object: Some(Arc::new(object)),

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{
-    model::{Fact, Kind},
-    records::{Engine, Options},
-};
+use mcdns_core::records::{Engine, Options};
+use mcdns_model::{Resource, ResourceKind, Scope};
 use serde_json::Value;
 
 use super::*;
@@ -20,26 +18,26 @@ fn small() -> Federation {
 
 #[test]
 fn object_counts_match_the_shape() {
-    let mut count: BTreeMap<Kind, usize> = BTreeMap::new();
+    let mut count: BTreeMap<ResourceKind, usize> = BTreeMap::new();
     let mut addresses = BTreeSet::new();
     let mut keys = BTreeSet::new();
     for observation in small().observations() {
         *count.entry(observation.key.kind).or_default() += 1;
         assert!(keys.insert(observation.key.clone()), "{:?} is there twice", observation.key);
         let object = observation.object.expect("not a deletion");
-        assert!(object.fact.fits(observation.key.kind));
-        if let Fact::Endpoints(fact) = &object.fact {
+        assert!(object.resource.fits(observation.key.kind));
+        if let Resource::Endpoints(fact) = &object.resource {
             addresses.extend(fact.endpoints.iter().filter(|endpoint| endpoint.ready).filter_map(|one| one.address));
         }
     }
     assert_eq!(addresses.len(), 7777);
     let expected = [
-        (Kind::Domain, 1),
-        (Kind::Cluster, 12),
-        (Kind::ServiceRecord, 1200),
-        (Kind::Member, 12),
-        (Kind::Service, 3600),
-        (Kind::EndpointSlice, 3600),
+        (ResourceKind::Domain, 1),
+        (ResourceKind::Cluster, 12),
+        (ResourceKind::ServiceRecord, 1200),
+        (ResourceKind::Member, 12),
+        (ResourceKind::Service, 3600),
+        (ResourceKind::EndpointSlice, 3600),
     ];
     assert_eq!(count, BTreeMap::from(expected));
 }
@@ -49,9 +47,10 @@ fn a_record_has_a_name_for_each_of_its_regions_and_availability_zones() {
     let federation = small();
     let mut engine = Engine::new(Options::default());
     let observations: Vec<_> = federation.observations().collect();
-    assert_eq!(engine.observe(&observations, None).refused, []);
+    assert_eq!(engine.load(&observations, None).refused, []);
     let name = federation.global_name(7).parse().expect("it is a name");
-    let zone = engine.snapshot().zone(&APEX.parse().expect("the apex is a name")).expect("the zone is served");
+    let zone =
+        engine.default_view().snapshot().zone(&APEX.parse().expect("the apex is a name")).expect("the zone is served");
     let with_addresses = zone
         .entries()
         .filter(|(owner, entry)| owner.to_string().starts_with("service-00007.") && !entry.rrsets.is_empty())
@@ -66,10 +65,10 @@ fn only_losing_the_last_ready_endpoint_changes_answers() {
     let federation = small();
     let mut engine = Engine::new(Options::default());
     let observations: Vec<_> = federation.observations().collect();
-    assert_eq!(engine.observe(&observations, None).refused, []);
-    let one_left = engine.observe(&[federation.slice(3, 1, 1)], None);
+    assert_eq!(engine.load(&observations, None).refused, []);
+    let one_left = engine.load(&[federation.slice(3, 1, 1)], None);
     assert!(one_left.patch.is_empty(), "one ready endpoint is enough");
-    let none_left = engine.observe(&[federation.slice(3, 1, 0)], None);
+    let none_left = engine.load(&[federation.slice(3, 1, 0)], None);
     assert!(!none_left.patch.is_empty(), "a cluster without ready endpoints has no targets");
 }
 
@@ -107,10 +106,10 @@ fn files_and_observations_have_the_same_objects() {
     assert_eq!(read, octets);
     let observed: BTreeSet<_> = federation
         .observations()
-        .filter(|observation| observation.key.kind != Kind::Member)
+        .filter(|observation| observation.key.kind != ResourceKind::Member)
         .map(|observation| {
             let scope_name = match &observation.key.scope {
-                mcdns_core::model::Scope::Member(cluster) => cluster.to_string(),
+                Scope::Member(cluster) => cluster.to_string(),
                 _ => String::new(),
             };
             let key = &observation.key;

@@ -13,11 +13,9 @@ use std::{
 
 use bolero::produce;
 use fuzzing::check;
-use mcdns_core::{
-    answer::{Soa, ZoneDifference},
-    dns::{OwnerName, RecordType, Rrset, Serial},
-    model::{Fact, HostAddressesFact, Object, ObjectKey, Observation, Timestamp},
-};
+use mcdns_answer::ZoneDifference;
+use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
+use mcdns_model::{HostAddressesFact, Object, ObjectKey, Observation, Resource, Timestamp, stored::StoredObject};
 use mcdns_state::{Change, HistoryLimits, Published, StateDirectory};
 use serde::Deserialize;
 
@@ -36,7 +34,7 @@ const LATER: u32 = 1_800_000_000;
 #[derive(Deserialize)]
 enum Line {
     #[serde(rename = "object")]
-    Object(ObjectKey, Option<Box<Object>>),
+    Object(ObjectKey, Option<Box<StoredObject>>),
     #[serde(rename = "note")]
     Note(String, serde_json::Value),
 }
@@ -61,13 +59,13 @@ fn only_damaged_lines_are_lost() {
         for (name, content) in &files {
             fs::write(path.join(name), content).expect("written");
         }
-        let (state, recovered, warnings) = StateDirectory::open(&path, HistoryLimits::default()).expect("it opens");
+        let (state, recovered, warnings) = StateDirectory::recover(&path, HistoryLimits::default()).expect("it opens");
         let lines = |name: &str| undamaged(&original[name], files.get(name).map_or(&[][..], Vec::as_slice));
 
         let (mut objects, mut notes) = (BTreeMap::new(), BTreeMap::new());
         for line in OBSERVATIONS.iter().flat_map(|name| lines(name)) {
             match read(line) {
-                Line::Object(key, Some(object)) => drop(objects.insert(key, Arc::from(object))),
+                Line::Object(key, Some(object)) => drop(objects.insert(key.clone(), object.open(&key))),
                 Line::Object(key, None) => drop(objects.remove(&key)),
                 Line::Note(key, serde_json::Value::Null) => drop(notes.remove(&key)),
                 Line::Note(key, value) => drop(notes.insert(key, value)),
@@ -106,9 +104,9 @@ fn only_damaged_lines_are_lost() {
 
         // The directory stays usable: a new change survives the next restart.
         let key = ObjectKey::host_addresses("later");
-        state.record_observations(&[observation("later", Some(1))]);
+        state.record_objects(&[observation("later", Some(1))]);
         state.shutdown().expect("a clean shutdown");
-        let (_state, again, _) = StateDirectory::open(&path, HistoryLimits::default()).expect("it opens");
+        let (_state, again, _) = StateDirectory::recover(&path, HistoryLimits::default()).expect("it opens");
         let mut expected: BTreeMap<_, _> = recovered.objects.into_iter().collect();
         expected.extend(observation("later", Some(1)).object.map(|object| (key, object)));
         assert_eq!(again.objects, expected.into_iter().collect::<Vec<_>>());
@@ -127,14 +125,14 @@ fn write_all() -> (Files, Serial) {
     let directory = directory();
     let path = directory.path();
     let mut served = Serial(0);
-    drop(StateDirectory::open(path, HistoryLimits::default()).expect("it opens"));
+    drop(StateDirectory::recover(path, HistoryLimits::default()).expect("it opens"));
     let empty_journal = fs::read(path.join(OBSERVATIONS[2])).expect("read");
     for (run, name) in (0_u16..).zip(OBSERVATIONS) {
-        let (state, recovered, warnings) = StateDirectory::open(path, HistoryLimits::default()).expect("it opens");
+        let (state, recovered, warnings) = StateDirectory::recover(path, HistoryLimits::default()).expect("it opens");
         assert_eq!(warnings, []);
         for number in 0..6 {
             let content = Some(run * 10 + number).filter(|_| number != run);
-            state.record_observations(&[observation(&format!("object-{number}"), content)]);
+            state.record_objects(&[observation(&format!("object-{number}"), content)]);
             state.record_note(&format!("note-{}", number % 4), serde_json::json!({"run": run, "number": number}));
             recovered.history.record(change(u64::from(run * 10 + number)));
             state.record_difference(published(u32::from(run * 6 + number)));
@@ -222,9 +220,9 @@ fn apex() -> OwnerName {
 }
 
 fn observation(name: &str, content: Option<u16>) -> Observation {
-    let fact =
-        |content: u16| Fact::HostAddresses(HostAddressesFact { addresses: Vec::new(), ttl: Some(content.into()) });
-    let object = content.map(|content| Arc::new(Object::new(fact(content))));
+    let resource =
+        |content: u16| Resource::HostAddresses(HostAddressesFact { addresses: Vec::new(), ttl: Some(content.into()) });
+    let object = content.map(|content| Arc::new(Object::new(resource(content))));
     Observation { key: ObjectKey::host_addresses(name), object }
 }
 
