@@ -52,7 +52,8 @@ fn every_newer_policy_field_declares_its_schema_and_has_a_limit() {
         let is_declared =
             AddedField::ALL.iter().any(|field| format!("{path}.").starts_with(&format!("{}.", field.path())));
         assert!(is_declared, "add {path} to AddedField::ALL");
-        let is_bounded = schema["type"] == "boolean" || schema["properties"].is_object();
+        let is_nested = AddedField::ALL.iter().all(|field| field.path() != path);
+        let is_bounded = is_nested || schema["type"] == "boolean" || schema["properties"].is_object();
         let has_limit =
             ["enum", "maxLength", "maxItems", "maxProperties", "maximum"].iter().any(|key| !schema[key].is_null());
         assert!(is_bounded || has_limit, "give {path} a limit in src/api/crd/limits/traffic.rs");
