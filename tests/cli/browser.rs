@@ -14,6 +14,8 @@ use crate::program::{Process, Scratch, curl, eventually, text, tool, until_equal
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 /// The Enter key in WebDriver.
 pub(crate) const ENTER: &str = "\u{e007}";
+/// Control and V in WebDriver.
+pub(crate) const PASTE: &str = "\u{e009}v";
 /// Reading a page starts a process and runs a script; without a pause, that takes a core from the server.
 const READ_PAUSE: Duration = Duration::from_millis(100);
 
@@ -115,10 +117,18 @@ impl Browser {
 
     /// Lays pages out at this width in pixels.
     pub(crate) fn set_width(&self, width: u32) {
-        let metrics = json!({"width": width, "height": 0, "deviceScaleFactor": 0, "mobile": false});
+        self.set_viewport(width, 0);
+    }
+
+    /// Sets the size of the visible part of a page, in pixels. A height of 0 keeps that of the window.
+    pub(crate) fn set_viewport(&self, width: u32, height: u32) {
+        let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 0, "mobile": false});
         self.post("/goog/cdp/execute", &json!({"cmd": "Emulation.setDeviceMetricsOverride", "params": metrics}))
             .unwrap();
         until_equal("the new width", &json!(width), || self.evaluate("innerWidth"));
+        if height > 0 {
+            until_equal("the new height", &json!(height), || self.evaluate("innerHeight"));
+        }
     }
 
     /// Saves the whole page as `screenshots/NAME.png` in Cargo's directory for temporary files.

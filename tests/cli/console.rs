@@ -11,7 +11,7 @@ use support::{
 };
 
 use crate::{
-    browser::{Browser, ENTER},
+    browser::{Browser, ENTER, PASTE},
     program::{Program, Scratch, curl, edit, eventually, replace, set_ohio_ready, text, until_equal},
 };
 
@@ -19,7 +19,9 @@ const DEMO: &str = "deploy/demo/two-regions";
 const WEB: &str = "web.shop.galactic.svc.example.com";
 const PUBLISH: &str = "publish: {manager: prod, to: [{name: route53, zones: [example.com], memory: {}}]}";
 const PHONE_WIDTH: u32 = 390;
+const PHONE_HEIGHT: u32 = 844;
 const DESKTOP_WIDTH: u32 = 1280;
+const DESKTOP_HEIGHT: u32 = 800;
 /// The start of each box whose content does not fit: the page sideways, a cell, or any box that scrolls or clips.
 const CLIPPED: &str = "[document.documentElement, ...document.querySelectorAll('main :not(input, select, svg, svg *)')]
     .filter(one => {
@@ -33,6 +35,15 @@ const CLIPPED: &str = "[document.documentElement, ...document.querySelectorAll('
 const MISLABELLED_CELLS: &str = "[...document.querySelectorAll('td')]
     .filter(one => one.dataset.head !== one.closest('table').rows[0].cells[one.cellIndex].textContent)
     .map(one => one.outerHTML)";
+/// The regions of the traffic picture whose tiles end before the right edge of the card's content.
+const SHORT_BRANCHES: &str = "[...document.querySelectorAll('.region')]
+    .filter(one => [...one.querySelectorAll('.tile')]
+        .every(tile => tile.getBoundingClientRect().right < one.closest('.card').getBoundingClientRect().right - 24))
+    .map(one => one.innerText)";
+/// The commands that have no button to copy them.
+const UNCOPYABLE: &str = "[...document.querySelectorAll('code')].map(one => one.textContent)
+    .filter(text => /^(mcdns|kubectl|helm) /.test(text))
+    .filter(text => ![...document.querySelectorAll('button')].some(one => one.dataset.copy === text))";
 const NONE: [String; 0] = [];
 const MARKUP: &str = "</pre><img src=x onerror=window.injected=1><script>window.injected=1</script>";
 
@@ -67,6 +78,7 @@ fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &st
             assert_eq!(browser.evaluate(CLIPPED), json!([]), "{path} at {width}");
         }
         assert_eq!(browser.evaluate(MISLABELLED_CELLS), json!([]), "{path}");
+        assert_eq!(browser.evaluate(UNCOPYABLE), json!([]), "{path}");
         assert_eq!(browser.evaluate("document.body.innerText.match(/.*`.*/)"), Value::Null, "{path}");
         let unnamed = "[...document.querySelectorAll('a, button, select, input:not([type=hidden])')]
             .filter(one => !one.labels?.length && !one.ariaLabel && !one.textContent.trim()).length";
@@ -79,20 +91,93 @@ fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &st
     }
 }
 
-#[test]
-fn stopping_a_backend_changes_the_pages_without_a_reload() {
-    let (demo, browser) =
-        (Program::start(&["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]), Browser::start());
+/// Starts the demo, and opens the console that it prints. Returns the file whose removal stops the backend in Ohio.
+fn open_demo(browser: &Browser) -> (Program, String) {
+    let demo = Program::start(&["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]);
     let printed = eventually("the demo prints its hints", || {
         Some(demo.stdout()).filter(|all| all.contains("Ctrl-C")).ok_or("not yet")
     });
     let marker = printed.split_once("  rm '").unwrap().1.split_once('\'').unwrap().0;
     browser.open(printed.split_once("console ").unwrap().1.lines().next().unwrap());
+    (demo, marker.to_owned())
+}
+
+/// Checks that the overview shows what is down and its fix without scrolling, and on a desktop also the picture.
+fn check_first_screen(browser: &Browser, series: &str) {
+    let outage = ["#impact", "#attention .cause", "#attention .fix"];
+    for (width, height, picture) in
+        [(PHONE_WIDTH, PHONE_HEIGHT, None), (DESKTOP_WIDTH, DESKTOP_HEIGHT, Some("#traffic"))]
+    {
+        browser.set_viewport(width, height);
+        browser.screenshot(&format!("{series}-first-screen-{width}"));
+        for selector in outage.into_iter().chain(picture) {
+            let bounds =
+                browser.evaluate(&format!("document.querySelector('{selector}').getBoundingClientRect().toJSON()"));
+            let [left, top, right, bottom] =
+                ["left", "top", "right", "bottom"].map(|side| bounds[side].as_f64().unwrap());
+            let is_visible = 0.0 <= left && right <= f64::from(width) && 0.0 <= top && bottom <= f64::from(height);
+            assert!(is_visible && top < bottom, "{selector} at {width}: {bounds}");
+        }
+        assert_eq!(browser.evaluate("scrollY"), 0);
+        assert_eq!(browser.evaluate(CLIPPED), json!([]), "at {width}");
+        assert_eq!(browser.evaluate(SHORT_BRANCHES), json!([]), "at {width}");
+    }
+}
+
+#[test]
+fn the_first_screen_has_the_outage_and_its_fix_at_both_widths() {
+    let browser = Browser::start();
+    let (_demo, marker) = open_demo(&browser);
+    browser.until_text("#attention", "Nothing needs attention");
+    fs::remove_file(&marker).unwrap();
+    browser.until_text("#impact", "shop/hello is served elsewhere");
+    browser.until_text("#attention .fix", "mcdns explain hello.");
+    check_first_screen(&browser, "backend");
+
+    set_ohio_ready(Path::new(&marker).ancestors().nth(2).unwrap(), false);
+    browser.until_text("#impact", "us-east-2 is down");
+    browser.until_text("#attention", "Installation: error");
+    browser.until_text("[data-pool=ohio-2]", "Down");
+    check_first_screen(&browser, "region");
+}
+
+#[test]
+fn a_command_is_copied_with_and_without_the_clipboard_api() {
+    let browser = Browser::start();
+    let (demo, marker) = open_demo(&browser);
+    fs::remove_file(marker).unwrap();
+    let command = format!("mcdns explain hello.shop.galactic.svc.example.com --admin {}", demo.admin);
+    // Browsers give the API to loopback addresses, so the test removes it as plain HTTP does elsewhere.
+    for preparation in ["null", "delete Navigator.prototype.clipboard"] {
+        open(&browser, &demo, "/");
+        browser.until_text("#attention .fix", &command);
+        // Replaces what the previous round has copied.
+        browser.type_into("#find", "other\u{e009}ax");
+        browser.evaluate(preparation);
+        // The button shows its result only briefly, so the page records it.
+        browser.evaluate(
+            "new MutationObserver(() => window.result ??= document.querySelector('.fix .copy').innerText.match(/.*opied/)?.[0])
+                .observe(document.body, {childList: true, subtree: true})",
+        );
+        browser.click("#attention .fix .copy");
+        until_equal("the result", &json!("Copied"), || browser.evaluate("window.result"));
+        assert_eq!(browser.evaluate("getSelection().toString()"), "", "a selection pauses updates");
+        browser.type_into("#find", PASTE);
+        until_equal("the pasted text", &json!(command), || browser.evaluate("document.querySelector('#find').value"));
+    }
+    assert_eq!(browser.evaluate("'clipboard' in navigator"), false);
+    assert_eq!(browser.complaints(), NONE);
+}
+
+#[test]
+fn stopping_a_backend_changes_the_pages_without_a_reload() {
+    let browser = Browser::start();
+    let (demo, marker) = open_demo(&browser);
     browser.until_text("#attention", "Nothing needs attention");
     browser.until_text("#connection", "Live");
     browser.evaluate("window.isSameDocument = true, document.querySelector('[data-pool=ohio-2]').focus()");
 
-    fs::remove_file(marker).unwrap();
+    fs::remove_file(&marker).unwrap();
     for part in ["failed over", "Namespace shop", "Installation: ok", "Namespaces: warning"] {
         browser.until_text("#attention", part);
     }
@@ -112,10 +197,15 @@ fn stopping_a_backend_changes_the_pages_without_a_reload() {
             ("what-if", "/ui/what-if?region=us-east-2", "Nowhere to go"),
             ("what-if-empty", "/ui/what-if", "Choose a cluster"),
             ("findings", "/ui/findings", "Nothing is held"),
-            ("publishers-empty", "/ui/publishers", "Nothing is published"),
+            ("publishers-empty", "/ui/publishers", "No publishers"),
             ("name", "/ui/name?name=hello.shop.galactic.svc.example.com&client=192.0.2.7", "connection refused"),
         ],
     );
+    browser.until_text("#state", "Failed over since");
+    assert_eq!(browser.evaluate("/publish/i.test(document.querySelector('#live').innerText)"), false);
+    let listed = &demo.api("GET names?q=hello.shop")["items"][0];
+    assert_eq!(listed["health"], "reduced", "{listed}");
+    assert!(demo.page("/ui/names?q=hello.shop").1.contains("Failed over</span>"));
     browser.until_text(".steps", "Removes ohio-1: the health check fails");
     browser.until_text(".timeline", "fails its health check");
     let shares =
@@ -149,6 +239,7 @@ fn an_outage_is_on_the_first_screen_and_stays_in_the_timeline() {
     }
     browser.until_text(".facts", "Down since");
     browser.until_text(".affected", "checkout.shop.galactic.svc.example.com");
+    browser.until_text(".affected .badge", "Reduced");
     browser.click("#impact a[href*='workload=down']");
     browser.until_text("#live h2", "Names of 1 workload");
     browser.click("#live a.name");
@@ -188,7 +279,7 @@ fn a_name_is_found_with_the_keyboard_alone() {
     assert_eq!(browser.evaluate("location.search"), "?q=checkout");
     browser.type_into("tbody a", ENTER);
     browser.until_text("h1", "checkout.shop.galactic.svc.example.com");
-    browser.until_text("main", "where a CNAME leads to the level above");
+    browser.until_text("main", "Names there fall back to their region or to the global name");
     open(&browser, &program, "/ui/names?q=wbe.shop.galactic.svc.example.com");
     browser.until_text("#live", "No name matches");
     browser.click("#live a");

@@ -18,7 +18,6 @@ use super::{
 use crate::{
     Admin,
     error::{ApiError, Result},
-    impact::state_label,
     names::{self, NamesQuery},
     paging::Limit,
     pools::{ClusterStatus, ClusterSummary, MemberCheck, Pools},
@@ -58,7 +57,7 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
                 @let workloads = cluster.workloads.unwrap_or_default();
                 div { dt { "Workloads" } dd { a href=(names("cluster")) { (workloads.total) } } }
                 @for (state, count) in [(WorkloadState::Down, workloads.down), (WorkloadState::Reduced, workloads.reduced)] {
-                    div { dt { (state_label(state)) } dd { a href=(affected_link(name, state, &query)) { (count) } } }
+                    div { dt { (widgets::group_label(state)) } dd { a href=(affected_link(name, state, &query)) { (count) } } }
                 }
             }
             div { dt { "Share of answers" } dd { a href=(names("cluster")) { (percent(share)) } } }
@@ -121,11 +120,11 @@ fn check_details(check: &MemberCheck) -> Markup {
 /// Says what decides whether an unready cluster stays in the answers.
 fn note_on_targets(cluster: &ClusterSummary) -> Option<&'static str> {
     match (cluster.status, &cluster.check) {
-        (_, Some(check)) if check.keeps_targets => Some("It keeps its targets because its check passes."),
+        (_, Some(check)) if check.keeps_targets => Some("The cluster stays in the answers because its check passes."),
         (ClusterStatus::Down, Some(check)) if check.parsed_state() == CheckState::Failing => Some(
-            "Its targets are withdrawn because its check fails, except those that pass a health check of their own.",
+            "The cluster's check fails, so only its addresses that pass a health check of their own stay in the answers.",
         ),
-        (ClusterStatus::InGrace, _) => Some("It keeps its targets until its grace period ends."),
+        (ClusterStatus::InGrace, _) => Some("The cluster stays in the answers until its grace period ends."),
         _ => None,
     }
 }
@@ -153,7 +152,7 @@ async fn affected_names(admin: &Admin, pool: &str, query: &Query) -> Result<Mark
         cards.push(html! {
             @if found.workloads > 0 {
                 section.card.affected {
-                    h2 { a href=(all) { (plural(found.workloads, "affected workload")) ": " (state_label(state).to_lowercase()) } }
+                    h2 { a href=(all) { (plural(found.workloads, "affected workload")) ": " (widgets::group_label(state).to_lowercase()) } }
                     (super::names::table(&found.page.items, search.spans_views()))
                     @if found.page.next_offset.is_some() { p.note { a href=(all) { "All their names" } } }
                 }
@@ -170,7 +169,7 @@ fn drains(cluster: &ClusterSummary) -> Markup {
                 td { (drain) }
                 td { (if drain.is_stuck() { Tone::Warn } else { Tone::Paused }.badge(&drain.phase)) }
                 td { div.meter { (widgets::bar(drain.percent.into())) (drain.percent) "%" } }
-                td { (drain.message) }
+                td { (prose(&drain.message)) }
             }
         }
     };

@@ -1,24 +1,56 @@
-//! Adds `--admin` to the commands on a page, so that they reach this server when they are pasted into a shell.
+//! Prepares the commands on a page for a shell: each gets a button that copies it, and `--admin` if it needs that.
 //!
-//! Only a server without a host cluster needs that. Otherwise, commands find a replica through the current context.
+//! Only a server without a host cluster needs `--admin`. Otherwise, commands find a replica through the current context.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::{
+    mem,
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+};
 
-use maud::{Markup, PreEscaped};
+use maud::{Markup, PreEscaped, html};
 
 use crate::advice::with_address;
 
-const START: &str = "<code>mcdns ";
-const END: &str = "</code>";
+/// The programs that advice may name. Other code, such as a field or a label, is not a command.
+const PROGRAMS: [&str; 9] = ["aws", "dig", "helm", "kubectl", "kubefedctl", "mcdns", "oc", "openssl", "ss"];
 
 /// Completes each `code` element that is a command. Templates escape all text, so no text is mistaken for an element.
-pub(super) fn complete(page: Markup, admin: Option<SocketAddr>) -> Markup {
-    let Some(address) = admin.map(shell_word) else { return page };
-    let complete_part = |part: &str| match part.rsplit_once(START) {
-        Some((before, arguments)) => format!("{before}{START}{}", with_address(arguments, &address)),
-        None => part.to_owned(),
-    };
-    PreEscaped(page.0.split(END).map(complete_part).collect::<Vec<_>>().join(END))
+pub(super) fn complete(page: &Markup, admin: Option<SocketAddr>) -> Markup {
+    let address = admin.map(shell_word);
+    let mut completed = String::with_capacity(page.0.len());
+    // A link must not contain a button, so the buttons of its commands follow it.
+    let mut pending_buttons = String::new();
+    let mut is_in_link = false;
+    // Each part is one tag and the text before it.
+    for part in page.0.split_inclusive('>') {
+        if let Some(code) = part.strip_suffix("</code>")
+            && is_command(code)
+        {
+            let command = match (code.strip_prefix("mcdns "), &address) {
+                (Some(arguments), Some(address)) => format!("mcdns {}", with_address(arguments, address)),
+                _ => code.to_owned(),
+            };
+            completed.extend([&command, "</code>"]);
+            pending_buttons.push_str(&copy_button(&command).0);
+        } else {
+            completed.push_str(part);
+            is_in_link = part.contains("<a ") || (is_in_link && !part.ends_with("</a>"));
+        }
+        if !is_in_link {
+            completed.push_str(&mem::take(&mut pending_buttons));
+        }
+    }
+    PreEscaped(completed)
+}
+
+/// A page does not show line breaks and other control characters, so text that has one is never offered for a shell.
+fn is_command(code: &str) -> bool {
+    code.split_once(' ').is_some_and(|(program, _)| PROGRAMS.contains(&program)) && !code.contains(char::is_control)
+}
+
+fn copy_button(escaped_command: &str) -> Markup {
+    let command = PreEscaped(escaped_command);
+    html! { button.copy type="button" data-copy=(command) title={ "Copy " (command) } aria-live="polite" { "Copy" } }
 }
 
 /// Formats the address for a shell on the same machine.
@@ -48,8 +80,27 @@ mod tests {
             ("`mcdns status --context CONTEXT`", "127.0.0.1:80", "`mcdns status --context CONTEXT`"),
             ("<code>mcdns status</code>", "127.0.0.1:80", "<code>mcdns status</code>"),
         ] {
-            assert_eq!(complete(prose(text), address.parse().ok()).0, prose(expected).0);
-            assert_eq!(complete(prose(text), None).0, prose(text).0);
+            assert_eq!(complete(&prose(text), address.parse().ok()).0, complete(&prose(expected), None).0);
+        }
+    }
+
+    #[test]
+    fn a_command_is_followed_by_a_button_with_its_escaped_text() {
+        let command = "kubectl get &quot;&lt;a&gt;&quot;";
+        let button = copy_button(command).0;
+        assert!(button.contains(&format!(" data-copy=\"{command}\" ")), "{button}");
+        let text = prose("run `kubectl get \"<a>\"` now");
+        assert_eq!(complete(&text, None).0, format!("run <code>{command}</code>{button} now"));
+        assert_eq!(
+            complete(&html! { a href="/" { (text) } "." }, None).0,
+            format!("<a href=\"/\">run <code>{command}</code> now</a>{button}.")
+        );
+    }
+
+    #[test]
+    fn other_code_has_no_button() {
+        for text in ["`publish.to`", "`ready: true`", "`mcdns`", "`mcdns status\nreboot`", "<code>mcdns plan</code>"] {
+            assert_eq!(complete(&prose(text), None).0, prose(text).0);
         }
     }
 }

@@ -165,7 +165,7 @@ pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
     let page = Page::of(&hold.objects, offset, Limit(PAGE), |object| object);
     let route = format!("/api/v1/holds/{}/release", hold.checksum);
     let content = html! {
-        p.banner.bad { (Tone::Bad.icon()) (hold.message) }
+        p.banner.bad { (Tone::Bad.icon()) span { (prose(&hold.message)) } }
         @if let Some(diff) = publishers::held_diff(&admin, checksum) {
             (card("A release applies these changes", &diff))
         } @else if page.total > 0 {

@@ -1,4 +1,4 @@
-//! The outages and the counts of workloads, with which the overview begins.
+//! The outages with which the overview begins, and its counts of workloads.
 
 use maud::{Markup, html};
 use mcdns_model::check::Severity;

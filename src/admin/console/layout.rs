@@ -57,7 +57,7 @@ pub(super) fn stale_banner() -> Markup {
             (Tone::Warn.icon())
             span {
                 strong { "Stale data. " }
-                "The last known state stands in for " a href="/#attention" { "what cannot be read" } "."
+                "mcdns " a href="/#attention" { "cannot read some of its sources" } ", and answers with the data that it last read."
             }
         }
     }

@@ -77,7 +77,7 @@ pub(crate) fn is_asset(path: &str) -> bool {
 
 /// Renders an error page without any data about the federation, because the caller may not be allowed to read it.
 pub(crate) fn refusal(error: &ApiError) -> Response {
-    error.respond(layout::document(&error_view(error), None, &html! {}))
+    error.respond(commands::complete(&layout::document(&error_view(error), None, &html! {}), None))
 }
 
 /// Builds a URL from a path and query parameters. Parameters with an empty value are omitted.
@@ -135,7 +135,7 @@ where
             (outages)
         };
         let address = if admin.host.is_none() { admin.address } else { None };
-        let document = |view: &View| commands::complete(layout::document(view, Some(section), &banners), address);
+        let document = |view: &View| commands::complete(&layout::document(view, Some(section), &banners), address);
         match view {
             Ok(view) => document(&view).into_response(),
             Err(error) => error.respond(document(&error_view(&error))),
@@ -148,7 +148,7 @@ fn error_view(error: &ApiError) -> View {
     let title = if is_locked { "Sign in" } else { error.status.canonical_reason().unwrap_or("Error") };
     let content = html! {
         (widgets::error(error))
-        @if error.status.is_server_error() { p #retry .note { "The page is fetched again when the server recovers." } }
+        @if error.status.is_server_error() { p #retry .note { "This page reloads when the server recovers." } }
         @if is_locked { p #locked { button.primary type="button" data-sign-in { "Enter a token" } } }
     };
     View::new(title, html! {}).fixed(content)

@@ -19,6 +19,7 @@ use crate::{
     error::Result,
     explain::{self, Answered, Changed, RrsetText},
     names,
+    publishers::Publication,
     timeline::TimelineQuery,
     views::select_view,
 };
@@ -66,7 +67,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     let live = html! {
         @if let Some(state) = state {
             p.summary #state {
-                (widgets::name_state(state, &unserved))
+                (widgets::name_state(state, usage.map(|usage| usage.state), &unserved))
                 @if !unserved.is_empty() { " for the clients in " (abridged(&unserved, SHOWN, ", ")) }
                 @if let Some(view) = &detail.view { " in view " (view) }
                 @if let Some(record) = &tracked && record.state == state && state != WorkloadState::Healthy {
@@ -93,7 +94,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
                 (history::recent(&last_hour, &link("/ui/history", &[("name", &title)])))
             }
         }
-        @if !routing.levels.is_empty() { (card("Levels", &levels(&routing.levels, &title, &query))) }
+        @if !routing.levels.is_empty() { (card("Names by region and availability zone", &levels(&routing.levels, &title, &query))) }
         @if let Some(traffic) = &detail.traffic { (steps(traffic)) (probes(traffic)) }
         @if let Some(record) = detail.explanation.as_ref().and_then(|explanation| explanation.record.as_ref()) {
             (card("Clusters", &clusters(&record.clusters, &routing.shares)))
@@ -101,22 +102,30 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
         @if admin.has_federation {
             div.columns {
                 (card("Changes of the answer", &timeline(&detail.history)))
-                (card("Publishers", &html! {
-                    @if detail.publishers.is_empty() {
-                        @let place = if detail.view.is_some() { " in this view" } else { "" };
-                        (widgets::empty("Not published", &format!("No publisher has the zone of this name{place}.")))
-                    } @else {
-                        (table(&["Publisher", "State", "Detail"], &html! {
-                            @for one in &detail.publishers {
-                                tr { td { a href="/ui/publishers" { (one.publisher) } } td { (publishers::badge(&one.state)) } td { (widgets::prose(&one.message)) } }
-                            }
-                        }))
-                    }
-                }))
+                @if admin.runtime.has_publishers() || !detail.publishers.is_empty() {
+                    (card("Publishers", &publications(&detail.publishers, detail.view.as_deref())))
+                }
             }
         }
     };
     Ok(View::new(&title, controls).live(live))
+}
+
+fn publications(publications: &[Publication], view: Option<&str>) -> Markup {
+    if publications.is_empty() {
+        let zone = if view.is_some() { "this view of the zone" } else { "this zone" };
+        return html! { p.faint { "No publisher copies " (zone) " to a DNS provider." } };
+    }
+    let rows = html! {
+        @for one in publications {
+            tr {
+                td { a href="/ui/publishers" { (one.publisher) } }
+                td { (publishers::badge(&one.state)) }
+                td { (widgets::prose(&one.message)) }
+            }
+        }
+    };
+    table(&["Publisher", "State", "Detail"], &rows)
 }
 
 fn verdict(explanation: &Explanation) -> Markup {
@@ -125,7 +134,7 @@ fn verdict(explanation: &Explanation) -> Markup {
             p.verdict { (explanation.verdict) }
             @if let Some(record) = &explanation.record {
                 p.faint { "It has " (record.holds) "." @if let Some(origin) = &record.origin { " Defined in " (origin) "." } }
-                details #conditions { summary { "Conditions" } ul { @for line in &record.conditions { li { (line) } } } }
+                details #conditions { summary { "Conditions" } ul { @for line in &record.conditions { li { (widgets::prose(line)) } } } }
             }
             @for loser in &explanation.losers { p.hint { (Tone::Warn.icon()) (loser) " also claims this name" } }
             @for hint in &explanation.hints { p.hint { (Tone::Neutral.icon()) span { (widgets::prose(hint)) } } }
@@ -196,11 +205,12 @@ fn levels(levels: &[LevelRouting], current: &str, query: &Query) -> Markup {
     let falls_back = others.peek().is_some_and(|level| level.falls_back_to.is_some());
     let others = others.count();
     html! {
-        (table(&["Level", "Answered by", "Name"], &rows))
+        (table(&["Location", "Answered by", "Name"], &rows))
         @if others > 0 {
             p.note {
-                "The record has no pool at " (plural(others, "other level")) ", "
-                @if falls_back { "where a CNAME leads to the level above." } @else { "where there is no answer." }
+                "No cluster serves the workload in " (plural(others, "other location")) ". "
+                @if falls_back { "Names there fall back to their region or to the global name." }
+                @else { "Names there have no answer." }
             }
         }
     }
@@ -256,7 +266,7 @@ fn probes(traffic: &TrafficExplanation) -> Markup {
                         @match address.votes.iter().find(|vote| *vote.vantage_point == **point).map(|vote| vote.healthy) {
                             Some(true) => { (Tone::Good.icon()) "passes" }
                             Some(false) => { (Tone::Bad.icon()) "fails" }
-                            None => { span.faint { "no vote" } }
+                            None => { span.faint { "no result" } }
                         }
                     }
                 }
@@ -269,7 +279,7 @@ fn probes(traffic: &TrafficExplanation) -> Markup {
             (card("Probes", &html! {
                 (table(&heads, &rows))
                 @if probed.len() > MAX_ROWS { p.note { "/api/v1/probes lists the other addresses." } }
-                @if points.is_empty() { p.note { "This server is the only vantage point." } }
+                @if points.is_empty() { p.note { "Only this server probes these addresses." } }
             }))
         }
     }
@@ -285,7 +295,7 @@ fn clusters(clusters: &[ClusterExplanation], shares: &[PoolSplit]) -> Markup {
                     td { (widgets::pool_link(&one.cluster)) }
                     td { @if one.used { (Tone::Good.badge("Used")) } @else { span.faint { "Not used" } } }
                     td.name { (abridged(&one.targets, SHOWN, " ")) }
-                    td { (one.reason) }
+                    td { (widgets::prose(&one.reason)) }
                 }
             }
         };
@@ -342,7 +352,7 @@ mod tests {
         let texts: Vec<_> = markup.split('<').filter_map(|tag| tag.split_once('>')).map(|(_, text)| text).collect();
         assert_eq!(
             texts.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join("|"),
-            "Probes|Pool|Address|Verdict|ohio|tokyo|Reason|c1|192.0.2.2|Failing|fails|passes|c1|192.0.2.1|Passing|no vote|passes"
+            "Probes|Pool|Address|Verdict|ohio|tokyo|Reason|c1|192.0.2.2|Failing|fails|passes|c1|192.0.2.1|Passing|no result|passes"
         );
     }
 }

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     Admin,
     error::Result,
-    impact::{STATES, state_label},
+    impact::STATES,
     names::{self, Found, NameSummary, NamesQuery},
     paging::Limit,
 };
@@ -36,7 +36,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
                 select name="workload" {
                     option value="" { "Any" }
                     @for (state, _) in STATES {
-                        option value=(widgets::workload_parameter(state)) selected[search.workload == Some(state)] { (state_label(state)) }
+                        option value=(widgets::workload_parameter(state)) selected[search.workload == Some(state)] { (widgets::group_label(state)) }
                     }
                 }
             }
@@ -67,7 +67,7 @@ pub(super) async fn names(admin: Arc<Admin>, query: Query) -> Result<View> {
             } @else if is_filtered || search.offset > 0 {
                 (widgets::empty("No name matches", "To find a region or availability zone name, enter it in full. SkyDNS names are not listed."))
             } @else {
-                (widgets::empty("No names yet", "Findings says why an object gives no name."))
+                (widgets::empty("No names yet", "If an object should have a name, the Findings page says why it has none."))
             }
             @if page.total == 0 && search.q.contains('.') && crate::explain::parse_name(&search.q).is_ok() {
                 p.centre { "See what " (widgets::name_link(&search.q, shown)) " answers, and why." }
@@ -89,7 +89,7 @@ pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
                     (widgets::name_link(&name.name, name.view.as_deref()))
                     @if shows_views && let Some(view) = &name.view { " " span.chip { "view " (view) } }
                 }
-                td { @if let Some(state) = name.health { (widgets::name_state(state, &name.unserved_locations)) } }
+                td { @if let Some(state) = name.health { (widgets::name_state(state, name.state, &name.unserved_locations)) } }
                 td {
                     @for pool in pools.iter().take(POOLS) {
                         a.chip.idle[pool.share <= 0.0] href=(link("/ui/cluster", &[("name", &pool.name)])) {

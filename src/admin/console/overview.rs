@@ -34,7 +34,6 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
     let last_hour = history::last_hour(&admin, TimelineQuery::default()).await?;
     let live = html! {
         (impact::list(&overview.unpublished, &overview.impact, overview.more_impact))
-        @if admin.has_federation { (impact::counts(overview.workloads.unwrap_or_default())) }
         p.summary {
             a href="#attention" { (Tone::of_verdict(overview.verdict).badge(&format!("Verdict: {}", overview.verdict.as_str()))) } " "
             @if admin.has_federation {
@@ -45,26 +44,33 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
             @if admin.host.is_some() { @if overview.leader { " and the leader" } @else { " and a follower" } }
         }
         (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
+        // The first screen has what is down, its fix and, if there is room beside them, where traffic goes.
+        div.situation { (problems(&overview)) (traffic(&admin, &overview)) }
+        @if admin.has_federation { (impact::counts(overview.workloads.unwrap_or_default())) }
         div.columns {
             (charts::last_hour(&admin, overview.view.as_deref(), &last_hour.items))
             (history::recent(&last_hour, "/ui/history"))
-        }
-        (problems(&overview))
-        section.card #traffic {
-            h2 { "Where traffic goes" }
-            @if !admin.has_federation {
-                (widgets::empty("No federation", "This server has only master files. Names lists their records."))
-            } @else if overview.clusters.is_empty() && overview.external_targets.is_empty() {
-                (widgets::empty("No clusters yet", "Add one with mcdns join NAME."))
-            } @else {
-                (picture(&overview))
-                p.note { "Shares of the answers at global names and host names, if each name gets equal traffic." }
-            }
         }
         @if !overview.views.is_empty() { section.card #views { h2 { "Views" } (view_table(&overview.views)) } }
         @if !overview.sites.is_empty() { section.card #sites { h2 { "Sites" } (site_table(&overview.sites)) } }
     };
     Ok(View::new("Overview", html! {}).live(live))
+}
+
+fn traffic(admin: &Admin, overview: &Overview) -> Markup {
+    html! {
+        section.card #traffic {
+            h2 { "Where traffic goes" }
+            @if !admin.has_federation {
+                (widgets::empty("No clusters", "This server serves only master files. The Names page lists their records."))
+            } @else if overview.clusters.is_empty() && overview.external_targets.is_empty() {
+                (widgets::empty("No clusters yet", "Add one with `mcdns join NAME`."))
+            } @else {
+                (picture(overview))
+                p.note { "Estimated from the DNS answers, as if each global name and host name got equal traffic." }
+            }
+        }
+    }
 }
 
 /// Renders the verdicts (ok, warning or error) for the installation and the namespaces, and the list of problems.

@@ -30,7 +30,7 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
                 td {
                     (widgets::prose(&one.message))
                     @for zone in &one.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
-                    @for (name, why) in &one.problems { p.hint { (widgets::name_link(name, view)) ": " (why) } }
+                    @for (name, why) in &one.problems { p.hint { (widgets::name_link(name, view)) ": " (widgets::prose(why)) } }
                 }
             }
         }
@@ -38,7 +38,7 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
     let live = html! {
         section.card {
             @if all.is_empty() {
-                (widgets::empty("Nothing is published", "Set publish.to in the settings to publish to Route 53, etcd or a webhook."))
+                (widgets::empty("No publishers", "To copy names to Route 53, etcd or a webhook, set `publish.to` in the settings."))
             } @else {
                 (widgets::table(&["Publisher", "State", "Zone", "Names", "Pending", "Held", "Detail"], &rows))
             }
@@ -71,7 +71,7 @@ pub(super) async fn plan(admin: Arc<Admin>, _: Query) -> Result<View> {
             }
             @if !pending.is_empty() { (diff(&pending)) }
             @else if admin.runtime.has_publishers() && admin.runtime.publishing().is_none() {
-                p.banner.bad { (Tone::Bad.icon()) (crate::plan::NOT_STARTED) }
+                p.banner.bad { (Tone::Bad.icon()) span { (widgets::prose(crate::plan::NOT_STARTED)) } }
             }
             @else if failed.is_empty() { p.calm { (Tone::Good.icon()) "Nothing to change." } }
             p.note {

@@ -2,7 +2,7 @@
 //! label.
 
 use maud::{Markup, PreEscaped, html};
-use mcdns_engine::WorkloadState;
+use mcdns_engine::{NameState, WorkloadState};
 use mcdns_model::{
     Timestamp,
     check::{Severity, checklist::Verdict},
@@ -79,13 +79,19 @@ impl Tone {
     }
 }
 
-pub(super) fn workload_state(state: WorkloadState) -> Markup {
-    Tone::of_workload(state).badge(state_label(state))
+/// The label of all workloads in a state, in a count or a filter.
+pub(super) fn group_label(state: WorkloadState) -> &'static str {
+    if state == WorkloadState::Reduced { "Failed over or reduced" } else { state_label(state) }
 }
 
-/// The state of one name, which may be down only for the clients of some locations.
-pub(super) fn name_state(state: WorkloadState, unserved_locations: &[String]) -> Markup {
-    if unserved_locations.is_empty() { workload_state(state) } else { Tone::Bad.badge(PARTLY_DOWN) }
+/// The state of one name. It is more exact than that of a workload: the name may be down only for the clients of some
+/// locations, or all its traffic may have moved to a standby tier.
+pub(super) fn name_state(state: WorkloadState, detail: Option<NameState>, unserved_locations: &[String]) -> Markup {
+    match (state, detail) {
+        _ if !unserved_locations.is_empty() => Tone::Bad.badge(PARTLY_DOWN),
+        (WorkloadState::Reduced, Some(NameState::FailedOver)) => Tone::Warn.badge("Failed over"),
+        _ => Tone::of_workload(state).badge(state_label(state)),
+    }
 }
 
 /// Formats a state as the value of the query parameter `workload`.
@@ -243,7 +249,7 @@ fn label_cells(heads: &[&str], rows: &Markup) -> Markup {
 }
 
 pub(super) fn empty(title: &str, text: &str) -> Markup {
-    html! { div.empty { strong { (title) } p { (text) } } }
+    html! { div.empty { strong { (title) } p { (prose(text)) } } }
 }
 
 pub(super) fn error(error: &ApiError) -> Markup {

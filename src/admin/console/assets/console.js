@@ -9,6 +9,8 @@ const UPDATE_PERIOD = 10000;
 const SILENCE_LIMIT = 15000;
 const RECONNECT_PAUSE = 1500;
 const TYPING_PAUSE = 150;
+/** How long a copy button shows its result. */
+const COPY_NOTICE = 2000;
 
 /** When the server was last heard from. */
 let lastHeard = new Date();
@@ -18,6 +20,9 @@ let isUpdateWanted = false;
 let loads = 0;
 let typingTimer = 0;
 let stream = new AbortController();
+/** The command that was just copied, and the label of its button. */
+let lastCopy = { command: "", label: "" };
+let copyTimer = 0;
 
 /** @param {number} milliseconds @returns {Promise<void>} */
 function sleep(milliseconds) {
@@ -61,12 +66,13 @@ function replace(page, id) {
   for (const details of current.querySelectorAll("details")) {
     page.getElementById(details.id)?.toggleAttribute("open", details.open);
   }
+  labelCopyButtons(next);
   if (current.isEqualNode(next)) return;
   /** @param {Element} root */
-  const focusable = (root) => [.../** @type {NodeListOf<HTMLElement>} */ (root.querySelectorAll("a, summary"))];
+  const focusable = (root) => [.../** @type {NodeListOf<HTMLElement>} */ (root.querySelectorAll("a, summary, .copy"))];
   const focused = focusable(current).find((element) => element === document.activeElement);
   /** @param {HTMLElement} element */
-  const identity = (element) => element.getAttribute("href") ?? element.parentElement?.id;
+  const identity = (element) => element.getAttribute("href") ?? element.dataset.copy ?? element.parentElement?.id;
   current.replaceWith(next);
   if (focused) focusable(next).find((element) => identity(element) === identity(focused))?.focus({ preventScroll: true });
 }
@@ -210,6 +216,47 @@ async function act(form) {
   }
 }
 
+/** @param {ParentNode} root */
+function labelCopyButtons(root) {
+  for (const button of root.querySelectorAll(".copy")) {
+    const label = button.getAttribute("data-copy") === lastCopy.command ? lastCopy.label : "Copy";
+    if (button.textContent !== label) button.textContent = label;
+  }
+}
+
+/**
+ * Copies a command without the clipboard API. If that fails too, the command stays selected for the user to copy.
+ * @param {HTMLElement} button @param {string} command @returns {boolean} Whether the command was copied.
+ */
+function copyBySelection(button, command) {
+  const code = [...(button.parentElement?.querySelectorAll("code") ?? [])].find((one) => one.textContent === command);
+  if (!code) return false;
+  document.getSelection()?.selectAllChildren(code);
+  const isCopied = document.execCommand("copy");
+  // A selection would pause the updates of the page.
+  if (isCopied) document.getSelection()?.removeAllRanges();
+  return isCopied;
+}
+
+/** Copies the command of a button, and shows the result on it. @param {HTMLElement} button */
+async function copy(button) {
+  const command = button.dataset.copy ?? "";
+  let isCopied = true;
+  try {
+    await navigator.clipboard.writeText(command);
+  } catch {
+    // Browsers have no clipboard API on plain HTTP, except at localhost.
+    isCopied = copyBySelection(button, command);
+  }
+  lastCopy = { command, label: isCopied ? "Copied" : "Not copied" };
+  labelCopyButtons(document);
+  clearTimeout(copyTimer);
+  copyTimer = setTimeout(() => {
+    lastCopy = { command: "", label: "" };
+    labelCopyButtons(document);
+  }, COPY_NOTICE);
+}
+
 /** Shows only the fields that the chosen action has. */
 function showScenarioFields() {
   const form = document.getElementById("scenario");
@@ -247,6 +294,8 @@ document.addEventListener("click", async ({ target }) => {
     const theme = { dark: "light", light: "" }[localStorage.getItem("theme") ?? ""] ?? "dark";
     localStorage.setItem("theme", theme);
     applyTheme(theme);
+  } else if (target.hasAttribute("data-copy")) {
+    await copy(target);
   } else if (target.hasAttribute("data-sign-in") && (await askForToken(""))) {
     await load();
   }
