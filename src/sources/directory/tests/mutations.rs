@@ -1,7 +1,7 @@
 //! Property test: the directory source drops no object silently. After a random mistake in a manifest, a finding must
 //! name the file; after a harmless change of encoding, the object must be read as before.
 
-use mcdns_core::model::{Fact, ObjectKey, Observation};
+use mcdns_model::{ObjectKey, Observation, Resource};
 use proptest::{
     prelude::*,
     sample::Index,
@@ -147,7 +147,7 @@ fn apply(change: &Change, dir: &str, stem: &str, object: &Value) -> (String, Vec
 }
 
 /// Scans a directory with one file for each object, and returns the paths with the batch.
-fn scan(tree: &Tree, changes: &[Change]) -> (Vec<String>, Batch) {
+fn scan(tree: &Tree, changes: &[Change]) -> (Vec<String>, FileBatch) {
     let write = |(number, ((dir, object), change)): (usize, (&(&str, Value), _))| {
         let (path, octets) = apply(change, dir, &format!("file{number}"), object);
         tree.write(&path, "");
@@ -155,13 +155,13 @@ fn scan(tree: &Tree, changes: &[Change]) -> (Vec<String>, Batch) {
         tree.path(&path).display().to_string()
     };
     let paths = objects().iter().zip(changes).enumerate().map(write).collect();
-    (paths, Directory::open(tree.root(), Options::default()).expect("a directory").1)
+    (paths, tree.open().1)
 }
 
-fn fact_in<'b>(batch: &'b Batch, path: &str) -> Option<(&'b ObjectKey, &'b Fact)> {
+fn resource_in<'b>(batch: &'b FileBatch, path: &str) -> Option<(&'b ObjectKey, &'b Resource)> {
     batch.observations.iter().find_map(|Observation { key, object }| {
         let object = object.as_ref()?;
-        (*object.origin.as_ref()?.file == *path).then_some((key, &object.fact))
+        (*object.origin.as_ref()?.file == *path).then_some((key, &object.resource))
     })
 }
 
@@ -175,8 +175,8 @@ fn nothing_is_dropped_silently() {
     let result = runner.run(&prop::collection::vec(change(), count), |changes| {
         let (paths, batch) = scan(&Tree::new(), &changes);
         for ((change, path), correct_path) in changes.iter().zip(&paths).zip(&correct_paths) {
-            let expected = fact_in(&correct, correct_path).expect("an object in each correct file");
-            let is_used = fact_in(&batch, path) == Some(expected);
+            let expected = resource_in(&correct, correct_path).expect("an object in each correct file");
+            let is_used = resource_in(&batch, path) == Some(expected);
             let mut locations = batch.findings.iter().filter_map(|finding| finding.place.as_ref());
             let is_named = locations.any(|place| walk::is_at_or_below(path, &place.file));
             let is_harmless = matches!(change, Change::None | Change::Saved(_));

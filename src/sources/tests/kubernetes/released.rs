@@ -100,6 +100,7 @@ async fn a_directory_adopts_and_reports_released_objects() {
     let root = tempfile::tempdir().expect("a directory");
     fs::create_dir(root.path().join("host")).expect("a directory");
     fs::write(root.path().join("host/a.json"), manifest()).expect("a file");
+    assert!(Directory::open(root.path(), Options::default()).expect("a directory").1.complete);
     let mut directory = Directory::new(root.path(), Options::default());
     directory.adopt(saved());
     let batch = directory.scan().expect("a scan");
