@@ -97,7 +97,7 @@ impl Attention {
 /// first.
 pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Extent) -> Vec<Attention> {
     let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun);
-    let dry_runs = dry_runs.map(|problem| Root { problem, other_clusters: Vec::new(), consequences: Vec::new() });
+    let dry_runs = dry_runs.map(|problem| Root::new(problem, Vec::new()));
     let mut by_check = SortedMap::<_, Vec<_>>::new();
     for root in list.roots(audience, extent).into_iter().chain(dry_runs) {
         by_check.entry(&root.problem.check).or_default().push(root);

@@ -77,6 +77,9 @@ pub struct PoolSummary {
     pub share: f64,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub down: bool,
+    /// Whether only the cluster is down, and a health check passes there. Absent if false.
+    #[serde(default, rename = "passesCheck", skip_serializing_if = "std::ops::Not::not")]
+    pub passes_check: bool,
 }
 
 impl NameSummary {
@@ -98,6 +101,7 @@ impl PoolSummary {
     #[doc(hidden)]
     pub fn describe(&self, share: &str) -> String {
         match (self.down, self.share > 0.0) {
+            _ if self.passes_check => format!("{share} (passes its check)"),
             (false, _) => share.to_owned(),
             (true, true) => format!("{share} (failing)"),
             (true, false) => "(failing)".to_owned(),
@@ -248,6 +252,7 @@ fn global_pools(pools: &[PoolUsage]) -> Vec<PoolSummary> {
         set: pool.set.as_deref().map(str::to_owned),
         share: f64::from(pool.parts) * 100.0 / f64::from(RecordUsage::WHOLE),
         down: pool.is_down,
+        passes_check: pool.passes_check,
     });
     pools.collect()
 }

@@ -83,7 +83,7 @@ impl Advice {
             return Self::Login(format!(
                 "the AWS profile {selected} needs SSO or another login that mcdns does not support; {first}run \
                  `eval \"$(aws configure export-credentials --profile {selected} --format env)\"`, and start mcdns \
-                 in that shell"
+                 in that shell; for a server, use credential_process"
             ));
         }
         if name == "default" && lookup == Lookup::Chain {

@@ -60,6 +60,7 @@ impl Settings {
         let Self {
             grace,
             advertise,
+            listen,
             mut zones,
             signing,
             empty_levels,
@@ -77,6 +78,7 @@ impl Settings {
         Some(Self {
             grace,
             advertise,
+            listen,
             zones,
             signing,
             empty_levels,

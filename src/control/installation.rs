@@ -13,6 +13,8 @@ use serde_json::Value;
 
 use crate::replicas::{Replica, ReplicaError, get, is_being_deleted, is_ready, items, list_own};
 
+const IMAGE_HELP: &str = "push the image to a registry that the nodes can read, and set the chart's values \
+                          image.repository, image.tag and, for a private registry, image.pullSecrets";
 const START_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(5);
 
 /// Checks that the CRDs are installed, and not older than this program.
@@ -102,7 +104,8 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
     for pod in pods.iter().filter(|pod| !is_ready(pod)) {
         let name = text(&pod["metadata"]["name"]);
         let (verdict, why) = why_unready(pod, reasons.get(name).map(String::as_str));
-        check.add(verdict, format!("Pod {name} {why}"), describe(pod));
+        let help = if unpulled_image(pod).is_some() { IMAGE_HELP.to_owned() } else { describe(pod) };
+        check.add(verdict, format!("Pod {name} {why}"), help);
     }
     let help = workloads.iter().chain(pods).next().map(describe).unwrap_or_default();
     if ready == 0 {
@@ -117,9 +120,10 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
 
 /// Explains why a Pod is not ready. A Pod that is starting is a warning until [`START_TIME`] has passed, then an error.
 fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
-    let containers =
-        ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]));
-    for container in containers.filter(|one| one["ready"] != true) {
+    if let Some(image) = unpulled_image(pod) {
+        return (Verdict::Error, format!("cannot start, because its image {image} cannot be pulled"));
+    }
+    for container in containers(pod).filter(|one| one["ready"] != true) {
         let mut ends = ["state", "lastState"].into_iter().map(|key| &container[key]["terminated"]);
         if let Some(end) = ends.find(|end| end["exitCode"].as_i64().is_some_and(|code| code != 0)) {
             return (Verdict::Error, format!("has crashed: {}", crash_cause(end)));
@@ -138,6 +142,16 @@ fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
     let created = text(&pod["metadata"]["creationTimestamp"]).parse();
     let is_overdue = created.is_ok_and(|time| jiff::Timestamp::now().duration_since(time) > START_TIME);
     (if is_overdue { Verdict::Error } else { Verdict::Warning }, why)
+}
+
+fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+    ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]))
+}
+
+fn unpulled_image(pod: &Value) -> Option<&str> {
+    let reasons = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"];
+    let container = containers(pod).find(|one| reasons.contains(&text(&one["state"]["waiting"]["reason"])))?;
+    Some(text(&container["image"]))
 }
 
 /// Finds the last error in the message of a terminated container, which is the end of its log in text or JSON.
@@ -194,6 +208,14 @@ mod tests {
             [&[ready][..], &[]].map(|pods| compare(pods, &workloads, &BTreeMap::new()).verdict),
             [Verdict::Ok, Verdict::Error]
         );
+    }
+
+    #[test]
+    fn an_image_that_cannot_be_pulled_is_named_with_its_chart_value() {
+        let container = json!({"image": "mcdns:1", "state": {"waiting": {"reason": "ImagePullBackOff"}}});
+        let check = compare(&[json!({"status": {"containerStatuses": [container]}})], &[], &BTreeMap::new());
+        let problem = &check.problems[0];
+        assert!(problem.message.contains("mcdns:1") && problem.help.contains("image.repository"), "{problem:?}");
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::{
     program::{
         Program, Scratch,
         backend::backend,
-        mcdns, replace, run, text,
+        edit, mcdns, replace, run, text,
         tls_front::{tls_front, write_unrelated_certificate},
         until_equal, until_page_has,
     },
@@ -141,7 +141,7 @@ fn the_check_decides_only_during_an_outage() {
     fixture.write(Tokyo::InGrace, url);
     until_tokyo_is(&program, "Down", "failing", WITHOUT_TOKYO);
     until_prints(&program, "status", "tokyo-1 is down since");
-    until_page_has(&program, PAGE, "withdrawn because its check fails");
+    until_page_has(&program, PAGE, "check fails, so only its addresses that pass");
 
     fixture.write(Tokyo::ReadyAgain, url);
     let status = until_prints(&program, "status", "tokyo-1 is Ready again, but its check still fails");
@@ -192,4 +192,26 @@ fn clusters_claims_no_result_without_a_server() {
 
     fixture.write(Tokyo::Ready, Some("lb.test"));
     assert_eq!(check()["state"], "invalid");
+}
+
+#[test]
+fn a_name_whose_own_check_passes_is_not_shown_as_failing_while_the_api_server_is_down() {
+    let fixture = Fixture::new();
+    let port = fixture.url.split([':', '/']).nth(4).unwrap();
+    edit(&fixture.federation.join("hosts"), "198.51.100.31", "127.0.0.1");
+    fixture.write(Tokyo::InGrace, None);
+    let program = fixture.start();
+    until_prints(&program, "status", "2 workloads still get traffic there until");
+    until_prints(&program, "names", "tokyo-1 25% (failing)");
+
+    let policy = json!({
+        "apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy", "metadata": {"name": "web", "namespace": "shop"},
+        "spec": {
+            "targetRefs": [{"kind": "ServiceDNSRecord", "name": "web"}],
+            "healthCheck": {"protocol": "HTTP", "port": port.parse::<u16>().unwrap(), "interval": "300ms"},
+        },
+    });
+    replace(&fixture.federation.join("host/policy.yaml"), &policy.to_string());
+    until_prints(&program, "names", "% (passes its check)");
+    until_prints(&program, "status", "1 workload still gets traffic there until");
 }

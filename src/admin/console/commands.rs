@@ -99,7 +99,9 @@ mod tests {
 
     #[test]
     fn other_code_has_no_button() {
-        for text in ["`publish.to`", "`ready: true`", "`mcdns`", "`mcdns status\nreboot`", "<code>mcdns plan</code>"] {
+        for text in
+            ["`publish.to`", "`ready: true`", "`mcdns`", "`kubectl get pods\nreboot`", "<code>mcdns plan</code>"]
+        {
             assert_eq!(complete(&prose(text), None).0, prose(text).0);
         }
     }

@@ -93,7 +93,7 @@ pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
                 td {
                     @for pool in pools.iter().take(POOLS) {
                         a.chip.idle[pool.share <= 0.0] href=(link("/ui/cluster", &[("name", &pool.name)])) {
-                            @if pool.down { (Tone::Bad.icon()) }
+                            @if pool.down && !pool.passes_check { (Tone::Bad.icon()) }
                             (pool.label()) " " b { (pool.describe(&percent(pool.share))) }
                         }
                     }

@@ -60,6 +60,7 @@ impl LevelName {
             set: None,
             share: split.actual,
             down: usage.pools.iter().any(|pool| *pool.name == *split.pool && pool.is_down),
+            passes_check: usage.pools.iter().any(|pool| *pool.name == *split.pool && pool.passes_check),
         });
         pools.collect()
     }

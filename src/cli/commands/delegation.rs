@@ -28,7 +28,7 @@ use mcdns_model::{
 use mcdns_sites::Sites;
 use tokio::task::JoinSet;
 
-use super::{chain_of_trust, dns_client, live};
+use super::{chain_of_trust, dns_client, kube_clients, live, self_check, single_thread_runtime};
 use crate::{args, output::Output, settings::Settings};
 
 /// Port on which the servers of a zone listen.
@@ -57,7 +57,14 @@ impl Installed {
         output: Output,
     ) -> Result<Self> {
         let loaded = live::load(host, settings, output)?;
-        let zone = zone_from_snapshot(apex, select_view(&loaded.engine, view, None)?.snapshot());
+        let mut zone = zone_from_snapshot(apex, select_view(&loaded.engine, view, None)?.snapshot());
+        let mut name_servers = zone.iter_mut().flat_map(|zone| &mut zone.name_servers);
+        if let Some((_, glue)) = name_servers.find(|(name, glue)| name.is_at_or_below(apex) && glue.is_empty()) {
+            let runtime = single_thread_runtime()?;
+            let client = runtime.block_on(kube_clients::host(host, settings, ""))?;
+            let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+            glue.extend(runtime.block_on(self_check::advised_addresses(&client, &namespace)).unwrap_or_default());
+        }
         Ok(Self { zone, other_sites: advertised_by_other_sites(&loaded.sites).map(<[_]>::to_vec).collect() })
     }
 

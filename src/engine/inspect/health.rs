@@ -203,7 +203,16 @@ impl Inspector<'_> {
             let pool_state = evaluator.state_without_pool(key, name, cluster.phase)?;
             let fault = pool_state.is_fault().then_some(pool_state);
             let tier = tier.try_into().unwrap_or(u8::MAX);
-            Some(PoolUsage { name: name.clone(), set: None, parts: 0, is_down: false, fault, can_answer: false, tier })
+            Some(PoolUsage {
+                name: name.clone(),
+                set: None,
+                parts: 0,
+                is_down: false,
+                passes_check: false,
+                fault,
+                can_answer: false,
+                tier,
+            })
         });
         missing.collect()
     }

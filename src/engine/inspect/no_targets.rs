@@ -1,7 +1,7 @@
 //! Reports a record that has no usable target, with the advice that fits its reason.
 
 use mcdns_model::{
-    ClusterName, RecordId, WorkloadKind,
+    ClusterName, NamespacedName, RecordId, WorkloadKind,
     check::{Diagnostic, Reason},
     discovery::UNREADY_ANNOTATION,
     steering::Terms,
@@ -10,6 +10,9 @@ use mcdns_model::{
 
 use super::{Inspector, findings::origin_of};
 use crate::{adapters::Workload, layer::RecordState, store::Lookup};
+
+/// The most clusters for which advice has a command.
+const MAX_COMMANDS: usize = 5;
 
 impl Inspector<'_> {
     /// Returns the finding of a record without a usable target, unless another finding has the reason. With
@@ -25,8 +28,8 @@ impl Inspector<'_> {
         }
         let mut finding = if let Some(cluster) = only_state(state, PoolState::AddressPending) {
             pending_finding(&key, cluster, state.rules.terms)
-        } else if let Some(cluster) = self.first_cluster_if_unmatched(&key) {
-            self.unmatched_finding(&key, &cluster)
+        } else if let Some(clusters) = self.clusters_if_unmatched(&key) {
+            self.unmatched_finding(&key, &clusters)
         } else {
             Diagnostic::new(Reason::NoUsableTarget, why).help(self.general_help(&key, state))
         };
@@ -38,16 +41,16 @@ impl Inspector<'_> {
         Some(finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key))
     }
 
-    /// If no cluster of a record object's placement has its Service or Ingress, returns the first of them.
-    fn first_cluster_if_unmatched(&self, key: &RecordId) -> Option<ClusterName> {
+    /// If no cluster of a record object's placement has its Service or Ingress, returns those clusters.
+    fn clusters_if_unmatched(&self, key: &RecordId) -> Option<Vec<ClusterName>> {
         key.object_key()?;
         let computed = self.layer.context().compute(key, true)?;
-        let mut placed = computed.traffic.clusters.iter().filter(|one| one.state() != PoolState::NotPlaced).peekable();
-        let first = placed.peek()?.name().clone();
-        placed.all(|one| one.state() == PoolState::Absent).then_some(first)
+        let placed = || computed.traffic.clusters.iter().filter(|one| one.state() != PoolState::NotPlaced);
+        let is_unmatched = placed().next().is_some() && placed().all(|one| one.state() == PoolState::Absent);
+        is_unmatched.then(|| placed().map(|one| one.name().clone()).collect())
     }
 
-    fn unmatched_finding(&self, key: &RecordId, cluster: &ClusterName) -> Diagnostic {
+    fn unmatched_finding(&self, key: &RecordId, clusters: &[ClusterName]) -> Diagnostic {
         let kind = key.workload_kind().as_str();
         let selector = self.facts.member_selector();
         if selector.requirements.is_empty() {
@@ -55,13 +58,15 @@ impl Inspector<'_> {
             return finding.help(format!("create the {kind} {} in a member", key.name));
         }
         let message = format!("no cluster has the {kind} with the label {}", selector.to_query());
-        Diagnostic::new(Reason::NoUsableTarget, message).help(format!(
-            "for each cluster that has it, run `kubectl --context {cluster} -n {} label --overwrite {} {} {}`",
-            key.name.namespace,
-            kind.to_lowercase(),
-            key.name.name,
-            selector.label_arguments()
-        ))
+        let NamespacedName { namespace, name } = &key.name;
+        let arguments =
+            format!("-n {namespace} label --overwrite {} {name} {}", kind.to_lowercase(), selector.label_arguments());
+        let commands =
+            clusters.iter().take(MAX_COMMANDS).map(|cluster| format!("`kubectl --context {cluster} {arguments}`"));
+        let commands = commands.collect::<Vec<_>>().join(", ");
+        let others = if clusters.len() > MAX_COMMANDS { ", and likewise in the others" } else { "" };
+        Diagnostic::new(Reason::NoUsableTarget, message)
+            .help(format!("label it in each cluster that has it: run {commands}{others}"))
     }
 
     fn general_help(&self, key: &RecordId, state: &RecordState) -> String {

@@ -80,9 +80,9 @@ impl PoolHealth {
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct ServedWorkloads {
-    /// Those whose names all have another healthy pool.
+    /// Those whose names all have another healthy pool, and that no check keeps in the cluster.
     pub movable: usize,
-    /// The others.
+    /// Those with a name that has no other healthy pool.
     pub stranded: usize,
 }
 
@@ -112,7 +112,7 @@ impl<'a> Inspector<'a> {
     /// Counts the workloads that still send traffic to each unready cluster, in any view.
     #[doc(hidden)]
     pub fn workloads_of_lost_clusters(&self) -> SortedMap<ClusterName, ServedWorkloads> {
-        let mut is_stranded = HashMap::<_, bool, RandomState>::default();
+        let mut workloads = HashMap::<_, (bool, bool), RandomState>::default();
         for view in self.served() {
             for (key, state) in view.layer.records() {
                 let pools = || state.usage.pools_by_set().iter();
@@ -122,15 +122,17 @@ impl<'a> Inspector<'a> {
                 }
                 let has_other = pools().any(|pool| pool.fault.is_none() && !self.is_lost(&pool.name));
                 for pool in lost {
-                    *is_stranded.entry((&pool.name, key.without_host())).or_default() |= !has_other;
+                    let (is_stranded, will_leave) = workloads.entry((&pool.name, key.without_host())).or_default();
+                    *is_stranded |= !has_other;
+                    *will_leave |= !pool.passes_check;
                 }
             }
         }
         let mut counts = SortedMap::<_, ServedWorkloads>::new();
-        for ((cluster, _), is_stranded) in is_stranded {
+        for ((cluster, _), (is_stranded, will_leave)) in workloads {
             let count = counts.entry(cluster.clone()).or_default();
             count.stranded += usize::from(is_stranded);
-            count.movable += usize::from(!is_stranded);
+            count.movable += usize::from(will_leave && !is_stranded);
         }
         counts
     }

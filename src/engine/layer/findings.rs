@@ -119,7 +119,12 @@ impl Context<'_> {
         };
         self.is_outside_domains(host).then(|| {
             let finding = omitted.finding(Reason::HostOutsideDomains);
-            finding.with_severity(Severity::Info).help("create a Domain for its zone if mcdns is to publish it")
+            let intended = OwnerName::parse_host(host, true).ok().and_then(|name| self.zones.intended_name(&name));
+            let help = match intended {
+                Some(intended) => format!("did you mean `{intended}`?"),
+                None => "create a Domain for its zone if mcdns is to publish it".to_owned(),
+            };
+            finding.with_severity(Severity::Info).help(help)
         })
     }
 

@@ -125,7 +125,7 @@ impl Context<'_> {
                 ));
             }
             let pool = pool_label(cluster, set.and_then(|set| set.qualifier()).map(AsRef::as_ref));
-            (export.is_placed && !texts.is_empty()).then(|| format!("hops in {pool}: {}", texts.join("; ")))
+            (export.is_placed && !texts.is_empty()).then(|| format!("path to the Pods in {pool}: {}", texts.join("; ")))
         };
         workload.pools().filter_map(describe).collect()
     }
@@ -139,7 +139,7 @@ impl Context<'_> {
                 let message =
                     format!("{} stays in the answer because no other cluster can serve, but {why}", pool.label());
                 Diagnostic::new(Reason::HopDown, message).help(format!(
-                    "`mcdns explain {}` shows the hops in each cluster",
+                    "`mcdns explain {}` shows the path to the Pods in each cluster",
                     computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| claim.name.to_string())
                 ))
             }));

@@ -65,6 +65,9 @@ pub struct PoolUsage {
     pub parts: u32,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub is_down: bool,
+    /// Whether only the cluster is down, and the pool passes a check.
+    #[doc(hidden)]
+    pub passes_check: bool,
     /// Its state, if that is a fault.
     pub(crate) fault: Option<PoolState>,
     /// Whether it is in use, or would be if the others failed.
@@ -84,6 +87,7 @@ impl PoolUsage {
             set: None,
             parts: pools.iter().map(|pool| pool.parts).sum(),
             is_down: pools.iter().any(|pool| pool.is_down),
+            passes_check: pools.iter().all(|pool| pool.passes_check),
             fault: pools.iter().filter_map(|pool| pool.fault).min(),
             can_answer: pools.iter().any(|pool| pool.can_answer),
             tier: pools.iter().map(|pool| pool.tier).min().unwrap_or_default(),
@@ -116,6 +120,7 @@ impl PoolUsage {
             set: pool.qualifier().cloned(),
             parts: parts(percent),
             is_down,
+            passes_check: traffic.is_kept_by_check(index),
             fault: (state.is_fault() && !is_passive).then_some(state),
             can_answer: decided.is_in_levels() || decided.is_reserve(),
             tier: pool.tier.try_into().unwrap_or(u8::MAX),

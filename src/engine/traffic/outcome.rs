@@ -148,6 +148,16 @@ impl Evaluation {
         }
     }
 
+    /// Whether a pool will stay in the answers although its cluster is not Ready, because it passes a check.
+    pub(crate) fn is_kept_by_check(&self, index: usize) -> bool {
+        let pool = &self.general.pools[index];
+        let has_check = !self.health.addresses.is_empty();
+        let passes =
+            has_check && pool.each_address().all(|address| self.health.verdict(address) == AddressVerdict::Passing);
+        let is_checked = passes || matches!(pool.phase, ClusterPhase::KeptByCheck { .. });
+        pool.phase.is_unready() && is_checked && self.general.own().pools[index].is_healthy()
+    }
+
     /// Whether an address of a pool fails the policy's health check at this server.
     pub(crate) fn has_failing_address(&self, pool: &Pool) -> bool {
         has_failing_address(&self.health, pool)

@@ -38,17 +38,25 @@ pub struct Root<'a> {
     pub problem: &'a Problem,
     /// The other clusters of its region that have failed with it.
     pub other_clusters: Vec<&'a str>,
+    /// The other kinds that the same cluster forbids.
+    other_kinds: Vec<&'a str>,
     /// The problems that follow from it, the worst first.
     pub consequences: Vec<&'a Problem>,
 }
 
-impl Root<'_> {
+impl<'a> Root<'a> {
+    /// Returns a root that stands for no other problem.
+    pub fn new(problem: &'a Problem, consequences: Vec<&'a Problem>) -> Self {
+        Self { problem, other_clusters: Vec::new(), other_kinds: Vec::new(), consequences }
+    }
+
     /// Describes the problem on one line.
     pub fn line(&self) -> String {
-        if self.other_clusters.is_empty() {
+        let others = [&self.other_clusters[..], &self.other_kinds].concat();
+        if others.is_empty() {
             return self.problem.line();
         }
-        format!("{}; likewise {}", self.problem.line(), self.other_clusters.join(", "))
+        format!("{}; likewise {}", self.problem.line(), others.join(", "))
     }
 
     /// Says what to do.
@@ -139,6 +147,28 @@ impl Problem {
     }
 }
 
+/// Merges the permissions that are missing in one cluster, because one command grants them all.
+fn merge_permissions(roots: Vec<Root<'_>>) -> Vec<Root<'_>> {
+    let mut merged: Vec<Root<'_>> = Vec::new();
+    for root in roots {
+        let problem = root.problem;
+        let is_alike = |other: &&mut Root<'_>| {
+            let other = other.problem;
+            (other.reason, other.severity, &other.subject) == (problem.reason, problem.severity, &problem.subject)
+        };
+        if problem.reason == Reason::ResourceForbidden
+            && let Some(kind) = problem.watched.as_deref()
+            && let Some(first) = merged.iter_mut().find(is_alike)
+        {
+            first.other_kinds.push(kind);
+            first.consequences.extend(root.consequences);
+        } else {
+            merged.push(root);
+        }
+    }
+    merged
+}
+
 impl ProblemList {
     /// Returns the errors and warnings that no other one explains, ordered by their impact.
     pub fn roots(&self, audience: &Audience, extent: Extent) -> Vec<Root<'_>> {
@@ -153,14 +183,10 @@ impl ProblemList {
                 None => {}
             }
         }
-        let with_consequences = |(index, problem)| Root {
-            problem,
-            other_clusters: Vec::new(),
-            consequences: consequences.remove(&index).unwrap_or_default(),
-        };
+        let with_consequences = |(index, problem)| Root::new(problem, consequences.remove(&index).unwrap_or_default());
         let mut roots: Vec<Root<'_>> = roots.into_iter().map(with_consequences).collect();
         if extent == Extent::Brief {
-            roots = self.merge_regions(roots);
+            roots = merge_permissions(self.merge_regions(roots));
         }
         for root in &mut roots {
             root.consequences.sort_by_cached_key(|one| (one.severity, one.namespace().is_some(), one.impact_rank()));

@@ -210,8 +210,11 @@ impl WatchStats {
     pub(super) fn failed(&self, failure: &ApiError, message: String, at: Timestamp) {
         let mut report = self.lock();
         report.errors += 1;
-        report.missing &= *failure == ApiError::NotFound;
-        let since = report.error.as_ref().map_or(at, |before| before.since);
+        let is_not_found = *failure == ApiError::NotFound;
+        // A kind can be missing for months. Those answers are no part of an outage that begins now.
+        let series = report.error.as_ref().filter(|before| is_not_found || before.reason != "NotFound");
+        let since = series.map_or(at, |before| before.since);
+        report.missing &= is_not_found;
         report.error = Some(WatchError { reason: failure.reason(), message, at, since });
     }
 
@@ -230,5 +233,21 @@ impl WatchStats {
     pub(super) fn refusal(&self) -> Option<String> {
         let report = self.lock();
         self.refusal.lock().unwrap_or_else(PoisonError::into_inner).clone().filter(|_| report.missing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_of_a_missing_kind_begins_with_its_first_other_failure() {
+        let stats = WatchStats::new("kind");
+        let failures =
+            [(ApiError::NotFound, 1, 1), (ApiError::NotFound, 2, 1), (ApiError::Gone, 3, 3), (ApiError::Gone, 4, 3)];
+        for (failure, at, since) in failures {
+            stats.failed(&failure, String::new(), Timestamp(at));
+            assert_eq!(stats.report().error.unwrap().since, Timestamp(since));
+        }
     }
 }

@@ -106,6 +106,7 @@ pub(crate) fn parse_object(
             fact.set_last_valid(Some(LastValidSpec { spec, generation, invalid_generation }));
         }
         warnings.extend(misspelt_publish_label(key.kind, &meta));
+        warnings.extend(publish_annotation(&key, &meta));
         let ttl = ttl::annotated(key.kind, &meta, &mut warnings);
         let views = views::annotated(key.kind, &meta, &mut warnings);
         let sharing = key.is_shared(&key.namespace).then(|| stamp::annotated(&meta, metadata)).flatten();
@@ -167,6 +168,24 @@ fn misspelt_publish_label(kind: ResourceKind, meta: &wire::Meta<'_>) -> Option<F
     let error =
         FieldError::new(Reason::IneffectiveField, format!("metadata.labels[{}]", shorten(key)), "has no effect");
     Some(error.help(format!("did you mean `{PUBLISH_LABEL}=true`?")))
+}
+
+/// Finds the label that publishes a Service or an Ingress among its annotations.
+fn publish_annotation(key: &ObjectKey, meta: &wire::Meta<'_>) -> Option<FieldError> {
+    let Scope::Member(cluster) = &key.scope else { return None };
+    let takes_label = matches!(key.kind, ResourceKind::DiscoveredService | ResourceKind::DiscoveredIngress);
+    let has_label = meta.labels.as_ref().is_some_and(|labels| labels.value(PUBLISH_LABEL).is_some());
+    if !takes_label || has_label || !meta.annotations.as_ref()?.asks_to_publish {
+        return None;
+    }
+    let field = format!("metadata.annotations[{PUBLISH_LABEL}]");
+    let kind = key.kind.as_str().to_lowercase();
+    let command =
+        format!("kubectl --context {cluster} -n {} label {kind} {} {PUBLISH_LABEL}=true", key.namespace, key.name);
+    Some(
+        FieldError::new(Reason::IneffectiveField, field, "has no effect, because it must be a label")
+            .help(format!("run `{command}`")),
+    )
 }
 
 /// Parses the last valid spec of a TrafficPolicy or a Drain, which the leader saves in the status, and returns it with

@@ -144,6 +144,8 @@ pub(super) struct Annotations {
     pub(super) hostname: Option<String>,
     /// `mcdns.io/allow-without-endpoints`.
     allows_unready: bool,
+    /// `mcdns.io/publish: "true"`, which must be a label.
+    pub(super) asks_to_publish: bool,
     /// `mcdns.io/view`.
     pub(super) view: Option<String>,
     /// `mcdns.io/in-cluster`.
@@ -189,6 +191,10 @@ impl<'de> Deserialize<'de> for Annotations {
                         }
                         UNREADY_ANNOTATION => {
                             annotations.allows_unready = any_as_text(map.next_value()?).as_deref() == Some("true");
+                            continue;
+                        }
+                        mcdns_model::discovery::PUBLISH_LABEL => {
+                            annotations.asks_to_publish = any_as_text(map.next_value()?).as_deref() == Some("true");
                             continue;
                         }
                         VIEW_ANNOTATION => {

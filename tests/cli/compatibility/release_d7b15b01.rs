@@ -19,5 +19,8 @@ fn the_hops_of_a_saved_report_are_explained() {
     let (fixture, host, _runtime) = site("d7b15b01");
     host.fail("/", Fault::Status(401));
     let hints = fixture.start().api("GET explain?name=down-in-tokyo.example.com")["hints"].to_string();
-    assert!(hints.contains("hops in tokyo: the proxy Service shop/down-in-tokyo has no ready Pod"), "{hints}");
+    assert!(
+        hints.contains("path to the Pods in tokyo: the proxy Service shop/down-in-tokyo has no ready Pod"),
+        "{hints}"
+    );
 }

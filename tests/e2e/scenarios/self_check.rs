@@ -90,6 +90,25 @@ fn status_says_that_a_zone_is_not_delegated_until_its_advice_is_followed() {
     });
 }
 
+#[test]
+fn the_glue_of_an_installation_without_advertise_is_the_address_of_its_service() {
+    let _installed = [programs::kube_apiserver(), programs::helm()];
+    isolated(1, |_| {
+        let options = Options { address: PARENT_SERVER.parse().ok(), ..Options::default() };
+        let _bind = Primary::start_with(Kind::Bind, &[(PARENT, "")], options);
+        let sites = Sites::install(&["ohio"], &[], &json!({"domain": {"zone": ZONE}, "advertise": []}));
+        let check = || {
+            let (Ok(printed) | Err(printed)) =
+                sites.try_run(&format!("check --delegation {ZONE} --parent {PARENT_SERVER} --context ohio"));
+            assert!(printed.contains(". NS ") && !printed.contains(". A 127."), "{printed}");
+            printed
+        };
+        assert!(!check().contains(". A 203.0.113.53"));
+        expose(&sites["ohio"], "203.0.113.53");
+        assert!(check().contains(". A 203.0.113.53"));
+    });
+}
+
 /// The sites share one list of name servers, as in `docs/guides/region-loss.md`. They listen at addresses that are not
 /// in it.
 #[test]

@@ -25,7 +25,7 @@ pub(super) struct Installation<'a> {
 impl Installation<'_> {
     /// Returns the help for a name server of the zone `apex` that has no address.
     pub(super) fn help(&self, apex: &OwnerName, server: &OwnerName) -> String {
-        let addresses = self.addresses_to_advertise();
+        let addresses = addresses_to_advertise(self.addresses);
         if addresses.is_empty() {
             return format!("wait until Service {} has a load balancer address, and run `mcdns status`", self.service);
         }
@@ -48,14 +48,14 @@ impl Installation<'_> {
         let name_servers = [(server.clone(), addresses)].into_iter().collect_btree();
         format!("{advertise}, and {}", delegation_help(apex, &name_servers))
     }
+}
 
-    /// Leaves out the private addresses of a public load balancer. A global IPv6 address does not keep a private IPv4
-    /// address out, because internal load balancers have one too.
-    fn addresses_to_advertise(&self) -> BTreeSet<IpAddr> {
-        let public = || self.addresses.iter().filter(|address| !is_private(**address));
-        let is_displaced = |one: &IpAddr| is_private(*one) && public().any(|other| other.is_ipv4() || one.is_ipv6());
-        self.addresses.iter().copied().filter(|address| !is_displaced(address)).collect_btree()
-    }
+/// Leaves out the private addresses of a public load balancer. A global IPv6 address does not keep a private IPv4 address
+/// out, because internal load balancers have one too.
+pub(super) fn addresses_to_advertise(addresses: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
+    let public = || addresses.iter().filter(|address| !is_private(**address));
+    let is_displaced = |one: &IpAddr| is_private(*one) && public().any(|other| other.is_ipv4() || one.is_ipv6());
+    addresses.iter().copied().filter(|address| !is_displaced(address)).collect_btree()
 }
 
 #[cfg(test)]

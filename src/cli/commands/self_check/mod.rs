@@ -204,6 +204,16 @@ impl SelfCheck {
     }
 }
 
+/// Returns the addresses that the self-check advises for a name server without any: those of the installation's DNS Service.
+pub(super) async fn advised_addresses(host: &kube::Client, system_namespace: &str) -> Option<BTreeSet<IpAddr>> {
+    // The chart gives the Service the name of the ConfigMap with the settings.
+    let maps = mcdns_control::join::settings_maps(host, system_namespace).await.ok()?;
+    let metadata = &maps.iter().find(|map| map.data["data"]["settings.yaml"].is_string())?.metadata;
+    let name = mcdns_model::NamespacedName::new(metadata.namespace.as_ref()?, metadata.name.as_ref()?);
+    let service = DnsService::read(host, &name, dns_client::system_resolver()).await;
+    service.addresses().map(advertise::addresses_to_advertise)
+}
+
 /// Whether this replica is ready and may publish. Checks wait for that, because until then the zones may lack name
 /// servers, and the load balancer has no ready Pod.
 fn is_serving(state: &State) -> bool {

@@ -56,7 +56,7 @@ impl Zones {
     }
 
     /// The name in a zone that `name` probably means: its apex is mistyped, or missing.
-    fn intended_name(&self, name: &OwnerName) -> Option<OwnerName> {
+    pub(crate) fn intended_name(&self, name: &OwnerName) -> Option<OwnerName> {
         if self.list.len() > SEARCH_LIMIT {
             return None;
         }

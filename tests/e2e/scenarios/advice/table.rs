@@ -64,7 +64,11 @@ pub(super) const ROWS: &[Row] = &[
             site.terminal.run("kubectl --context tokyo delete clusterrolebinding mcdns:tokyo-host");
             site.restart_pod();
         },
-        cure: |site| site.terminal.status("cannot be read: not allowed").paste(),
+        cure: |site| {
+            let advice = site.terminal.status("; likewise ");
+            assert_eq!(site.terminal.output("mcdns status").matches("mcdns join tokyo").count(), 1);
+            advice.paste();
+        },
     },
     Row {
         name: "forgotten-cordon",
@@ -177,7 +181,32 @@ pub(super) const ROWS: &[Row] = &[
         name: "record-without-label",
         is_slow: false,
         cause: |site| site.terminal.run("kubectl --context ohio -n shop label service api kubefed.io/managed-"),
-        cure: |site| site.terminal.status("ServiceDNSRecord shop/api: no cluster has the Service").paste(),
+        cure: |site| {
+            site.terminal
+                .status("ServiceDNSRecord shop/api: no cluster has the Service")
+                .paste_only("kubectl --context ohio");
+        },
+    },
+    Row {
+        name: "label-as-annotation",
+        is_slow: false,
+        cause: |site| {
+            site.terminal.run("kubectl --context tokyo -n shop annotate service web mcdns.io/publish=true");
+            site.terminal.run("kubectl --context tokyo -n shop label service web mcdns.io/publish-");
+        },
+        cure: |site| {
+            site.terminal.status("because it must be a label").paste();
+            site.terminal.run("kubectl --context tokyo -n shop annotate service web mcdns.io/publish-");
+        },
+    },
+    Row {
+        name: "host-name-without-zone",
+        is_slow: false,
+        cause: |site| site.terminal.run("kubectl --context ohio -n shop annotate service db mcdns.io/hostname=cart"),
+        cure: |site| {
+            site.terminal.status("cart").says("did you mean `cart.example.com`?");
+            site.terminal.run("kubectl --context ohio -n shop annotate service db mcdns.io/hostname-");
+        },
     },
     Row {
         name: "misspelt-domain-reference",
