@@ -50,6 +50,16 @@ impl<'a> Root<'a> {
         Self { problem, other_clusters: Vec::new(), other_kinds: Vec::new(), consequences }
     }
 
+    /// Replaces the further missing permissions among the consequences by their kinds, because one command grants all.
+    fn merge_permissions(&mut self) {
+        if self.problem.reason == Reason::ResourceForbidden {
+            // The problem of a stale source quotes one of the refusals.
+            let repeats = |one: &mut &Problem| matches!(one.reason, Reason::ResourceForbidden | Reason::SourceStale);
+            let merged = self.consequences.extract_if(.., repeats);
+            self.other_kinds = merged.filter_map(|one| one.watched.as_deref()).collect();
+        }
+    }
+
     /// Describes the problem on one line.
     pub fn line(&self) -> String {
         let others = [&self.other_clusters[..], &self.other_kinds].concat();
@@ -147,28 +157,6 @@ impl Problem {
     }
 }
 
-/// Merges the permissions that are missing in one cluster, because one command grants them all.
-fn merge_permissions(roots: Vec<Root<'_>>) -> Vec<Root<'_>> {
-    let mut merged: Vec<Root<'_>> = Vec::new();
-    for root in roots {
-        let problem = root.problem;
-        let is_alike = |other: &&mut Root<'_>| {
-            let other = other.problem;
-            (other.reason, other.severity, &other.subject) == (problem.reason, problem.severity, &problem.subject)
-        };
-        if problem.reason == Reason::ResourceForbidden
-            && let Some(kind) = problem.watched.as_deref()
-            && let Some(first) = merged.iter_mut().find(is_alike)
-        {
-            first.other_kinds.push(kind);
-            first.consequences.extend(root.consequences);
-        } else {
-            merged.push(root);
-        }
-    }
-    merged
-}
-
 impl ProblemList {
     /// Returns the errors and warnings that no other one explains, ordered by their impact.
     pub fn roots(&self, audience: &Audience, extent: Extent) -> Vec<Root<'_>> {
@@ -186,7 +174,7 @@ impl ProblemList {
         let with_consequences = |(index, problem)| Root::new(problem, consequences.remove(&index).unwrap_or_default());
         let mut roots: Vec<Root<'_>> = roots.into_iter().map(with_consequences).collect();
         if extent == Extent::Brief {
-            roots = merge_permissions(self.merge_regions(roots));
+            roots = self.merge_regions(roots);
         }
         for root in &mut roots {
             root.consequences.sort_by_cached_key(|one| (one.severity, one.namespace().is_some(), one.impact_rank()));
@@ -196,6 +184,9 @@ impl ProblemList {
             let reach = if is_of_namespace { 0 } else { consequences.len() };
             (problem.severity, is_of_namespace, Reverse(reach), problem.impact_rank())
         });
+        if extent == Extent::Brief {
+            roots.iter_mut().for_each(Root::merge_permissions);
+        }
         roots
     }
 

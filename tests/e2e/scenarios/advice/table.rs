@@ -66,7 +66,8 @@ pub(super) const ROWS: &[Row] = &[
         },
         cure: |site| {
             let advice = site.terminal.status("; likewise ");
-            assert_eq!(site.terminal.output("mcdns status").matches("mcdns join tokyo").count(), 1);
+            let status = site.terminal.output("mcdns status");
+            assert_eq!(status.matches("is forbidden").count(), 1, "{status}");
             advice.paste();
         },
     },
