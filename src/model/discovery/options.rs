@@ -6,9 +6,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 
-use crate::NamespacedName;
-
-use crate::{ClusterName, LabelSelector};
+pub use crate::identity::source::SourceKind;
+use crate::{ClusterName, LabelSelector, NamespacedName};
 
 /// The default namespace of Domains and KubeFedClusters.
 pub const SYSTEM_NAMESPACE: &str = "kube-federation-system";
@@ -18,42 +17,6 @@ pub const CLUSTER_NAME_LABEL: &str = "mcdns.io/cluster-name";
 pub const PUBLISH_LABEL: &str = "mcdns.io/publish";
 /// The label that names the inventory of a cluster that has no KubeFedCluster: `karmada`, `argocd` or `flomesh`.
 pub const INVENTORY_LABEL: &str = "mcdns.io/inventory";
-
-crate::named_enum! {
-    /// A source of discovered names.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    #[non_exhaustive]
-    pub enum SourceKind {
-        /// Services and Ingresses with [`PUBLISH_LABEL`].
-        Labels = "labels",
-        /// The annotations of external-dns.
-        Annotations = "annotations",
-        /// Routes of the Gateway API.
-        GatewayRoutes = "gatewayRoutes",
-        /// ServiceExports of the MCS API.
-        ServiceExports = "serviceExports",
-        /// ErieCanal and FSM.
-        Flomesh = "flomesh",
-        /// ServiceImports of the MCS API.
-        ClusterSet = "clusterSet",
-        /// Karmada.
-        Karmada = "karmada",
-        /// Nacos.
-        Nacos = "nacos",
-        /// The record objects of KubeFed. They are always read, so no setting names this source.
-        KubeFed = "kubefed",
-        /// VirtualService objects of Istio.
-        Istio = "istio",
-        /// Routes of OpenShift.
-        OpenShiftRoutes = "openshiftRoutes",
-        /// IngressRoute objects of Traefik.
-        Traefik = "traefik",
-    }
-    #[doc(hidden)]
-    pub const ALL;
-    /// Its name in the settings.
-    pub const fn as_str;
-}
 
 /// The settings of discovery. By default, nothing is discovered.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -77,32 +40,6 @@ pub struct ClusterSetOptions {
     pub zone: OwnerName,
     /// The cluster whose ServiceImports are served by default.
     pub cluster: ClusterName,
-}
-
-impl SourceKind {
-    /// Whether external-dns has this source too, and reads the provider annotations of its objects.
-    #[doc(hidden)]
-    pub fn has_provider_annotations(self) -> bool {
-        self == Self::Annotations || Self::ROUTES.contains(&self)
-    }
-
-    /// The sources that the settings can enable.
-    pub const OPTIONAL: &'static [Self] = &[
-        Self::Labels,
-        Self::Annotations,
-        Self::GatewayRoutes,
-        Self::Istio,
-        Self::OpenShiftRoutes,
-        Self::Traefik,
-        Self::ServiceExports,
-        Self::Flomesh,
-        Self::ClusterSet,
-        Self::Karmada,
-        Self::Nacos,
-    ];
-
-    /// The sources that read routes.
-    pub const ROUTES: &'static [Self] = &[Self::GatewayRoutes, Self::Istio, Self::OpenShiftRoutes, Self::Traefik];
 }
 
 impl DiscoveryOptions {

@@ -4,11 +4,11 @@
 //! Each kind has one entry below, from which all lists of kinds derive. The order of the entries decides the order of
 //! keys, so never reorder them.
 
+use super::source::SourceKind;
 use super::{
     WorkloadKind,
     kind_facts::{BACKENDS, Class, Facts, ReportField, RouteKind, added, discovered, gateway_route, original, route},
 };
-use crate::discovery::SourceKind;
 
 /// Distinguishes DNSEndpoints with the same namespace and name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,7 +1,7 @@
 //! What the entries in `kind.rs` say about a kind, and the questions that follow from it.
 
+use super::source::SourceKind;
 use super::{ResourceKind, WorkloadKind};
-use crate::discovery::SourceKind;
 
 pub(super) const BACKENDS: &[ResourceKind] = &[ResourceKind::DiscoveredService, ResourceKind::DiscoveredSlice];
 

@@ -6,6 +6,7 @@ mod kind;
 mod kind_facts;
 mod record;
 mod reference;
+pub(crate) mod source;
 #[cfg(test)]
 mod tests;
 mod time;

@@ -10,8 +10,6 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::{Fact, PolicyStatus, Restored, TrafficPolicy};
-#[cfg(doc)]
-use crate::compat::ExtensionKind;
 use crate::{
     DomainRules, ForeignRrset,
     discovery::{
@@ -28,34 +26,34 @@ const ENVELOPE: &str = "mcdns extension";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Extension {
-    /// For [`ExtensionKind::TrafficPolicy`].
+    /// For `ExtensionKind::TrafficPolicy`.
     TrafficPolicy(Arc<TrafficPolicy>),
-    /// For [`ExtensionKind::PolicyStatus`].
+    /// For `ExtensionKind::PolicyStatus`.
     PolicyStatus(PolicyStatus),
-    /// For [`ExtensionKind::Drain`].
+    /// For `ExtensionKind::Drain`.
     Drain(Arc<Drain>),
-    /// For [`ExtensionKind::DrainStatus`].
+    /// For `ExtensionKind::DrainStatus`.
     DrainStatus(DrainStatus),
-    /// For [`ExtensionKind::ServicePools`] and [`ExtensionKind::IngressPools`].
+    /// For `ExtensionKind::ServicePools` and `ExtensionKind::IngressPools`.
     Pools(Vec<ReportedPool>),
-    /// For [`ExtensionKind::IngressBackends`]: names of Services by the host of their rule, in lower case. Rules
+    /// For `ExtensionKind::IngressBackends`: names of Services by the host of their rule, in lower case. Rules
     /// without a host and the default backend have the empty host.
     IngressBackends(BTreeMap<String, Vec<Arc<str>>>),
-    /// For [`ExtensionKind::NodeNetworks`].
+    /// For `ExtensionKind::NodeNetworks`.
     NodeNetworks(Vec<IpNet>),
-    /// For [`ExtensionKind::DomainRules`].
+    /// For `ExtensionKind::DomainRules`.
     DomainRules(Arc<DomainRules>),
-    /// For [`ExtensionKind::Restored`].
+    /// For `ExtensionKind::Restored`.
     Restored(Arc<Restored>),
-    /// For [`ExtensionKind::Service`].
+    /// For `ExtensionKind::Service`.
     Service(Arc<ServiceFact>),
-    /// For [`ExtensionKind::Slice`].
+    /// For `ExtensionKind::Slice`.
     Slice(Arc<SliceFact>),
-    /// For [`ExtensionKind::Ingress`].
+    /// For `ExtensionKind::Ingress`.
     Ingress(Arc<IngressFact>),
-    /// For [`ExtensionKind::NodeAddresses`].
+    /// For `ExtensionKind::NodeAddresses`.
     NodeAddresses(Arc<NodeAddresses>),
-    /// For the kinds of the Gateway API, and [`ExtensionKind::Namespace`].
+    /// For the kinds of the Gateway API, and `ExtensionKind::Namespace`.
     Gateway(Arc<GatewayFact>),
     /// For the kinds of the MCS API.
     Mcs(Arc<McsFact>),
@@ -63,9 +61,9 @@ pub enum Extension {
     Karmada(Arc<KarmadaFact>),
     /// For the kinds of ErieCanal and FSM.
     Flomesh(Arc<FlomeshFact>),
-    /// For [`ExtensionKind::NacosService`].
+    /// For `ExtensionKind::NacosService`.
     Nacos(Arc<NacosFact>),
-    /// For an [`ExtensionKind::ImportedSlice`] that has the cluster IP of a Service instead of its Pods.
+    /// For an `ExtensionKind::ImportedSlice` that has the cluster IP of a Service instead of its Pods.
     ClusterIpSlice(Arc<ImportedSlice>),
     /// For the kinds of Istio, OpenShift and Traefik. Its contents are not part of the stable interface.
     #[doc(hidden)]
