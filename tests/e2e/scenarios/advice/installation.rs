@@ -88,6 +88,7 @@ impl Installation {
             installation.until_served(name, members);
             installation.until_published(name, members);
         }
+        installation.until_reported();
         installation.until_verdict_is_ok();
         installation.healthy = installation.answers();
         installation
@@ -194,6 +195,15 @@ impl Installation {
             sets.retain(|set| set.name.trim_end_matches('.') == name);
             let has = |address: &str| sets.iter().flat_map(|set| &set.values).any(|value| value == address);
             if members.iter().all(|member| has(ADDRESSES[member - 1])) { Ok(()) } else { Err(format!("{sets:?}")) }
+        });
+    }
+
+    /// Waits until the site report has the labelled Services. A restart without discovery holds only reported names.
+    fn until_reported(&self) {
+        wait_within(PATIENCE, "the Services are reported", || {
+            let records = self.terminal.output("mcdns records");
+            let has_names = [WEB, DB, "blog.example.com"].iter().all(|name| records.contains(name));
+            if has_names && !records.contains("no SiteReport") { Ok(()) } else { Err(records) }
         });
     }
 
