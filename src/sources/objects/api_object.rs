@@ -171,21 +171,26 @@ fn misspelt_publish_label(kind: ResourceKind, meta: &wire::Meta<'_>) -> Option<F
 }
 
 /// Finds the label that publishes a Service or an Ingress among its annotations.
-fn publish_annotation(key: &ObjectKey, meta: &wire::Meta<'_>) -> Option<FieldError> {
-    let Scope::Member(cluster) = &key.scope else { return None };
-    let takes_label = matches!(key.kind, ResourceKind::DiscoveredService | ResourceKind::DiscoveredIngress);
+pub(super) fn misplaced_publish_label(meta: &wire::Meta<'_>) -> Option<FieldError> {
     let has_label = meta.labels.as_ref().is_some_and(|labels| labels.value(PUBLISH_LABEL).is_some());
-    if !takes_label || has_label || !meta.annotations.as_ref()?.asks_to_publish {
+    if has_label || !meta.annotations.as_ref()?.asks_to_publish {
         return None;
     }
     let field = format!("metadata.annotations[{PUBLISH_LABEL}]");
+    Some(FieldError::new(Reason::IneffectiveField, field, "has no effect, because it must be a label"))
+}
+
+/// Returns [`misplaced_publish_label`] for an object in a member, with the command that adds the label.
+fn publish_annotation(key: &ObjectKey, meta: &wire::Meta<'_>) -> Option<FieldError> {
+    let Scope::Member(cluster) = &key.scope else { return None };
+    if !matches!(key.kind, ResourceKind::DiscoveredService | ResourceKind::DiscoveredIngress) {
+        return None;
+    }
+    let error = misplaced_publish_label(meta)?;
     let kind = key.kind.as_str().to_lowercase();
     let command =
         format!("kubectl --context {cluster} -n {} label {kind} {} {PUBLISH_LABEL}=true", key.namespace, key.name);
-    Some(
-        FieldError::new(Reason::IneffectiveField, field, "has no effect, because it must be a label")
-            .help(format!("run `{command}`")),
-    )
+    Some(error.help(format!("run `{command}`")))
 }
 
 /// Parses the last valid spec of a TrafficPolicy or a Drain, which the leader saves in the status, and returns it with

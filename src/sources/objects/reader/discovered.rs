@@ -5,15 +5,14 @@ use mcdns_model::{
     check::{Reason, shorten},
     discovery::PUBLISH_LABEL,
 };
-use serde::Deserialize;
 
 use super::{Reader, readable_meta};
 use crate::objects::{
     DiscoveryResource, Location, ResourceType,
+    api_object::misplaced_publish_label,
     field::{FieldError, Node},
     kinds::Recognised,
     shapes::{self, Shape},
-    wire,
 };
 
 impl Reader<'_> {
@@ -77,15 +76,10 @@ impl Reader<'_> {
     /// Warns if a Service or an Ingress mentions [`PUBLISH_LABEL`] to no effect. `is_read` is true if discovery reads
     /// its kind.
     fn check_publish_label(&mut self, row: &ResourceType, is_read: bool, metadata: Option<Node<'_>>, line: u32) {
-        #[derive(Deserialize)]
-        struct Annotated<'a> {
-            #[serde(borrow)]
-            annotations: wire::Labels<'a>,
+        if !metadata.is_some_and(|node| node.0.contains(PUBLISH_LABEL)) {
+            return;
         }
-        let Some(node) = metadata.filter(|node| node.0.contains(PUBLISH_LABEL)) else { return };
         let meta = readable_meta(metadata);
-        let is_annotated =
-            || node.read_fast::<Annotated<'_>>("").is_ok_and(|one| one.annotations.value(PUBLISH_LABEL).is_some());
         let field = format!("metadata.labels[{PUBLISH_LABEL}]");
         let error = match meta.labels.as_ref().and_then(|labels| labels.value(PUBLISH_LABEL)) {
             Some("true") if !is_read => {
@@ -97,13 +91,10 @@ impl Reader<'_> {
                 FieldError::new(Reason::IneffectiveField, field, format!("`{}` has no effect", shorten(value)))
                     .help("did you mean `true`?")
             }
-            None if is_annotated() => FieldError::new(
-                Reason::IneffectiveField,
-                format!("metadata.annotations[{PUBLISH_LABEL}]"),
-                "has no effect",
-            )
-            .help("move it under `labels`"),
-            None => return,
+            None => {
+                let Some(error) = misplaced_publish_label(&meta) else { return };
+                error.help("move it under `labels`")
+            }
         };
         let key = self.key(row, &meta);
         self.warn(&key, line, vec![error]);
