@@ -59,11 +59,16 @@ impl Installed {
         let loaded = live::load(host, settings, output)?;
         let mut zone = zone_from_snapshot(apex, select_view(&loaded.engine, view, None)?.snapshot());
         let mut name_servers = zone.iter_mut().flat_map(|zone| &mut zone.name_servers);
-        if let Some((_, glue)) = name_servers.find(|(name, glue)| name.is_at_or_below(apex) && glue.is_empty()) {
+        if let Some((name, glue)) = name_servers.find(|(name, glue)| name.is_at_or_below(apex) && glue.is_empty()) {
             let runtime = single_thread_runtime()?;
             let client = runtime.block_on(kube_clients::host(host, settings, ""))?;
             let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
-            glue.extend(runtime.block_on(self_check::advised_addresses(&client, &namespace)).unwrap_or_default());
+            match runtime.block_on(self_check::advised_addresses(&client, &namespace)) {
+                Some(addresses) => glue.extend(addresses),
+                None => output.say(&format!(
+                    "note: the address of {name} is unknown, because the DNS Service has none or cannot be read"
+                )),
+            }
         }
         Ok(Self { zone, other_sites: advertised_by_other_sites(&loaded.sites).map(<[_]>::to_vec).collect() })
     }
