@@ -121,7 +121,8 @@ impl Subscriber for Mirrors {
                     self.published.extend(engine.default_view().wanted_name(&apex(), &owner).map(|name| (owner, name)));
                 }
             }
-            for key in update.records.iter().chain(engine.inspect().record_ids().filter(|_| update.all_records)) {
+            let all_records = engine.inspect().record_ids().filter(|_| update.all_records);
+            for key in update.records.iter().chain(all_records) {
                 self.written.insert(key.clone(), names_of(engine, key));
             }
         }

@@ -30,7 +30,8 @@ fn the_state_takes_and_returns_released_types() {
             SourceStatus { sync: Some(InitialSync { zones: true, names: true }), lost, ..SourceStatus::default() };
         SourceEvent::new(source, vec![change], (source == SOURCE).then_some(status))
     };
-    let (upper, objects) = (SourceId("upper"), federation().observations().map(|one| (&one).into()).collect());
+    let upper = SourceId("upper");
+    let objects = federation().observations().map(|one| (&one).into()).collect();
     let setup = Setup {
         options: Some(Options::default()),
         state: open(),
@@ -46,7 +47,8 @@ fn the_state_takes_and_returns_released_types() {
     assert!(state.role().leads);
 
     let record = nth(ResourceKind::ServiceRecord, 0);
-    let (key, record) = (RecordKey::from(&RecordId::of(&record.key).unwrap()), Observation::from(&record));
+    let key = RecordKey::from(&RecordId::of(&record.key).unwrap());
+    let record = Observation::from(&record);
     let mut send = |source, observation| {
         let commit = state.step(Input::Source(event(source, Change::Objects(vec![observation], None), false)), START);
         (commit, state.findings().iter().any(|finding| finding.code == FindingCode::DuplicateObject))
@@ -63,7 +65,8 @@ fn the_state_takes_and_returns_released_types() {
 
 #[test]
 fn serials_pass_through_released_commits_and_events() {
-    let (domain, published) = ("galactic".to_owned(), Published { serial: Serial(7), digest: 9 });
+    let domain = "galactic".to_owned();
+    let published = Published { serial: Serial(7), digest: 9 };
     let commit = internal::Commit { serials: vec![(domain.clone(), published.into())], ..internal::Commit::default() };
     assert_eq!(Commit::from(&commit).serials, [(domain.clone(), published)]);
     let event = SourceEvent::new(SOURCE, vec![Change::Serials(vec![(domain.clone(), Some(published))])], None);

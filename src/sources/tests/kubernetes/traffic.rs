@@ -77,8 +77,10 @@ async fn an_invalid_edit_keeps_the_policy_and_status_updates_continue() {
     let federation = active_passive();
     let mut observer = federation.observe();
     until_answer(&mut observer, &["192.0.2.1"]).await;
-    let (spec, status) = (key(ResourceKind::TrafficPolicy), key(ResourceKind::PolicyStatus));
-    let (valid, first_status) = (observer.objects[&spec].clone(), policy_status(&observer, &status));
+    let spec = key(ResourceKind::TrafficPolicy);
+    let status = key(ResourceKind::PolicyStatus);
+    let valid = observer.objects[&spec].clone();
+    let first_status = policy_status(&observer, &status);
     assert!(valid.origin.is_none() && valid.uid.is_some() && first_status.is_some());
 
     federation.host.put(policy(&all_zero(), &active("eu")));
