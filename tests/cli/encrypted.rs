@@ -260,6 +260,7 @@ fn who_is_connected_when_the_program_is_told_to_stop_is_answered() {
         (served.https, &["+https=ns1.example.com/dns-query"]),
     ];
     served.program.signal(Signal::STOP);
+    until_equal("all threads have stopped", &true, || is_stopped(served.program.id()));
     let clients = transports.map(|(server, options)| {
         let mut kdig = served.kdig_command(server, &[options, &["www.example.com"]].concat());
         kdig.stdout(Stdio::piped());
@@ -275,6 +276,12 @@ fn who_is_connected_when_the_program_is_told_to_stop_is_answered() {
         assert!(told.contains("status: NOERROR") && told.contains("192.0.2.1"), "{options:?}\n{told}");
     }
     served.program.until_end().expect_code(0);
+}
+
+/// Whether every thread of a process has stopped. A thread can run on for a moment after the signal was sent.
+fn is_stopped(process: u32) -> bool {
+    let mut threads = fs::read_dir(format!("/proc/{process}/task")).expect("the list of threads").flatten();
+    threads.all(|thread| fs::read_to_string(thread.path().join("status")).is_ok_and(|text| text.contains("State:\tT")))
 }
 
 /// Connections to this port that are established and have octets that nobody has read, as the kernel lists them
