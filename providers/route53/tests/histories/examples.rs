@@ -163,6 +163,21 @@ async fn a_new_object_that_differs_freezes_nothing() {
 }
 
 #[tokio::test]
+async fn a_drain_that_cannot_move_ipv6_clients_does_not_end_a_freeze() {
+    let name =
+        name_of(&[(Shape::DualStackAwsHost, Routing::Continent("AS")), (Shape::Address, Routing::Country("US"))]);
+    let mut world = World::start(SETUP, vec![name]).await;
+    world.edit(Edit::Route(1, Routing::Weight(0))).await;
+    world.pass(Event::Drain(0, true)).await;
+    world.edit(Edit::Create(2, Object::new(9, Shape::Address, Routing::Weight(99)))).await;
+    assert_eq!(world.clusters_for("US")[0], "b");
+    assert_eq!(world.reported(), [(Reason::NameFrozen, Severity::Warning)]);
+
+    world.edit(Edit::Route(0, Routing::Weight(1))).await;
+    assert_eq!(world.clusters_for("US")[0], "ac");
+}
+
+#[tokio::test]
 async fn a_dead_default_location_gives_no_ipv6_to_the_clients_of_others() {
     let name = name_of(&[(Shape::Address, Routing::Country("US")), (Shape::DualStackAddresses, Routing::Country("*"))]);
     let mut world = World::start(SETUP, vec![name]).await;

@@ -136,9 +136,10 @@ impl Judge {
     }
 
     /// annotations.md: "A frozen name keeps its records, so edits of its annotations have no effect."
+    /// A drained primary counts while it is published, because its drain may be blocked.
     fn keeps_frozen_share(&self, now: &Situation<'_>, cluster: usize) -> bool {
-        let has_published_primary =
-            now.primaries().any(|(one, object)| self.published.contains(&(one, object.generation)));
+        let mut primaries = now.healthy().filter(|(one, object)| !now.is_standby(*one, object));
+        let has_published_primary = primaries.any(|(one, object)| self.published.contains(&(one, object.generation)));
         now.may_be_frozen() && has_published_primary && self.active.contains(&cluster)
     }
 
