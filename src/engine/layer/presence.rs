@@ -76,7 +76,7 @@ impl<'a> Context<'a> {
             workload.stored_exports().map(|one| (&one.export.cluster, &one.export.addresses[..])).collect();
         if all.is_empty() {
             for cluster in workload.clusters() {
-                if let Lookup::Found(export) = workload.export_in(cluster) {
+                if let Lookup::Found(export) = workload.written_export_of(cluster, None) {
                     all.push((cluster, export.addresses));
                 }
             }

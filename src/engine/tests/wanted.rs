@@ -13,8 +13,8 @@ use mcdns_plan::{Infrastructure, WantedName};
 use rstest::rstest;
 
 use crate::federation::{
-    Federation, PREFIX, backends, base_objects, cluster_at, domain, gone, ingress, items, member_object, resolves,
-    service, service_alone, service_record,
+    Federation, PREFIX, backends, base_objects, cluster_at, dns_endpoint, domain, gone, ingress, items, member_object,
+    resolves, service, service_alone, service_record,
 };
 
 fn name(text: &str) -> OwnerName {
@@ -386,6 +386,18 @@ fn a_record_without_a_policy_keeps_its_addresses_until_a_new_load_balancer_resol
     federation.load(vec![resolves("new.lb.test", &["10.20.30.9"])]);
     let replaced: Vec<_> = before.1.iter().map(|line| line.replace("10.20.30.1", "10.20.30.9")).collect();
     assert_eq!(federation.endpoints(kind), replaced);
+}
+
+#[test]
+fn a_previous_load_balancer_ends_when_the_zone_gets_the_name_of_its_successor() {
+    let base = Federation { now: Some(second(0)), ..Federation::of("c1 us/us1: 10.20.30.1") };
+    let mut federation = base.ingress_record(&["www.example.com"], 0);
+    federation.load(vec![ingress("c1", &["lb.example.com"])]);
+    federation.load(vec![resolves("lb.example.com", &[])]);
+    assert_eq!(federation.rrsets_at("www.example.com"), ["A 10.20.30.1"]);
+
+    federation.load(vec![dns_endpoint("test", "lb", &["lb.example.com A 60 10.20.30.9"])]);
+    assert_eq!(federation.rrsets_at("www.example.com"), ["A 10.20.30.9"]);
 }
 
 #[test]
