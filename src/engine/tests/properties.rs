@@ -240,6 +240,9 @@ fn probe(engine: &mut Engine, now: Option<Timestamp>) {
     assert_eq!(engine.apply_probes(results.collect(), &[].into(), now).refused, []);
 }
 
+/// Begins the lines that are hints in the explanation of a name.
+const HINT: &str = "hint for";
+
 /// [`results`], and what discovery, policies and drains add to them.
 fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<String> {
     let (zones, records, findings) = results(engine);
@@ -259,7 +262,7 @@ fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<Str
         ["a.n.svc.clusterset.local", "b.n.svc.clusterset.local", "a.n.galactic.svc.example.com", "www.example.com"]
     {
         let mut explanation = engine.inspect().explain(&name.parse().expect("a name"));
-        all.extend(explanation.hints.drain(..).map(|hint| format!("{name}: {hint}")));
+        all.extend(explanation.hints.drain(..).map(|hint| format!("{HINT} {name}: {hint}")));
         all.insert(format!("{explanation:?}"));
     }
     for (view, served) in engine.views().iter().zip(engine.served()) {
@@ -343,6 +346,20 @@ fn reports_a_lost_address(line: &str) -> bool {
     line.contains("no cluster has a usable target") && line.contains("the Service has no external address")
 }
 
+/// Removes the reports of a lost address that only `incremental` has. An explanation has a limited number of hints, so
+/// such a report may have displaced another hint for the same name.
+fn ignore_lost_addresses(incremental: &mut BTreeSet<String>, full: &mut BTreeSet<String>) {
+    let reports: Vec<_> = incremental.difference(full).filter(|line| reports_a_lost_address(line)).cloned().collect();
+    for report in reports {
+        incremental.remove(&report);
+        let Some((heading, _)) = report.split_once(": ").filter(|_| report.starts_with(HINT)) else { continue };
+        let displaced = full.difference(incremental).find(|line| line.starts_with(heading)).cloned();
+        if let Some(hint) = displaced {
+            full.remove(&hint);
+        }
+    }
+}
+
 #[test]
 fn only_a_server_that_has_seen_the_address_of_a_service_reports_its_loss() {
     let service = |kind, addresses: &[&str]| {
@@ -390,8 +407,8 @@ fn compare_with_full_rebuilds(
         let objects: Vec<_> = known.values().rev().filter(|one| one.object.is_some()).cloned().collect();
         prop_assert_eq!(full.load(&objects, now).refused, []);
         probe(&mut full, now);
-        let [mut incremental, full] = [&incremental, &full].map(|engine| results_with_traffic(engine, now));
-        incremental.retain(|line| full.contains(line) || !reports_a_lost_address(line));
+        let [mut incremental, mut full] = [&incremental, &full].map(|engine| results_with_traffic(engine, now));
+        ignore_lost_addresses(&mut incremental, &mut full);
         let only = |one: &BTreeSet<String>, other| one.difference(other).cloned().collect::<Vec<_>>().join("\n");
         prop_assert!(
             incremental == full,
