@@ -1,8 +1,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
-    ClusterFact, Inventory, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
-    WorkloadKind, WorkloadRef,
+    ClusterFact, Inventory, NamespacedName, Object, ObjectKey, RecordId, ReportField, Resource, ResourceKind, Scope,
+    Timestamp, WorkloadKind, WorkloadRef,
     discovery::{SourceKind, targets},
     export::{ClientPolicy, EndpointCount, Export, Forwarding, Outside, Path},
     report::{Entry, Exporter, ListId, ListState, Shard, SiteReport},
@@ -67,20 +67,18 @@ fn stored_report(entries: &Shard) -> (Planner, Objects, Reader) {
 }
 
 #[test]
-fn newer_kinds_are_outside_the_field_that_earlier_releases_read() {
-    for (kind, source, field) in [
-        (ResourceKind::VirtualService, SourceKind::Istio, "spec.hosts"),
-        (ResourceKind::OpenShiftRoute, SourceKind::OpenShiftRoutes, "spec.host"),
-        (ResourceKind::IngressRoute, SourceKind::Traefik, "spec.routes[].match"),
-    ] {
+fn every_kind_of_route_is_read_back_and_newer_kinds_are_outside_the_first_field() {
+    for (kind, route) in ResourceKind::routes() {
         let key = ObjectKey::member(&"ohio".into(), kind, "shop", "web");
-        let route = WorkloadRef { kind: WorkloadKind::parse(kind.as_str()).unwrap(), name: key.namespaced_name() };
-        let export = Export { field, ..Export::new(source, "ohio".into(), targets(["192.0.2.1"]).into()) };
-        let exports = vec![(RecordId::of_workload(&route, Some("www.example.com")), export)];
+        let workload = WorkloadRef { kind: kind.workload_kind().unwrap(), name: key.namespaced_name() };
+        let export = Export::new(route.source, "ohio".into(), targets(["192.0.2.1"]).into());
+        let export = Export { field: route.host_field, ..export };
+        let exports = vec![(RecordId::of_workload(&workload, Some("www.example.com")), export)];
         let entry = Entry::Exporter(Exporter { exports, ..Exporter::default() });
         let text = crate::encode_entry(&key, &entry);
-        assert!(text.contains(r#""objects":[]"#), "{text}");
-        assert_eq!(crate::decode_entry(&key, &text), Some(entry.into()));
+        let is_newer = kind.report_field() != Some(ReportField::Objects);
+        assert_eq!(text.contains(r#""objects":[]"#), is_newer, "{text}");
+        assert_eq!(crate::decode_entry(&key, &text), Some(entry.into()), "WireShard::decode must read {text}");
     }
 }
 
