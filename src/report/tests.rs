@@ -78,7 +78,7 @@ fn every_kind_of_route_is_read_back_and_newer_kinds_are_outside_the_first_field(
         let text = crate::encode_entry(&key, &entry);
         let is_newer = kind.report_field() != Some(ReportField::Objects);
         assert_eq!(text.contains(r#""objects":[]"#), is_newer, "{text}");
-        assert_eq!(crate::decode_entry(&key, &text), Some(entry.into()), "WireShard::decode must read {text}");
+        assert_eq!(crate::decode_entry(&key, &text), Some(entry.into()), "exporter_fields lacks the field of {text}");
     }
 }
 

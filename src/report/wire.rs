@@ -384,9 +384,9 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 /// Returns the object of a shard; `None` if it is too large.
 pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64, allows_compact_form: bool) -> Option<SiteReportSpec> {
     let mut wire = to_wire(shard);
-    let objects = wire.objects.len() + wire.routes.len() + wire.backends.len();
+    let objects = wire.exporters().count() + wire.backends.len();
     let summary = format!("{} clusters, {objects} objects", wire.clusters.len());
-    let may_fit = !wire.objects.iter().chain(&wire.routes).any(|object| object.min_list_bytes() > MAX_JSON);
+    let may_fit = !wire.exporters().any(|object| object.min_list_bytes() > MAX_JSON);
     let plain = if may_fit { encode(&wire, sequence, summary.clone()) } else { None };
     if plain.is_some() || !allows_compact_form || !wire.compact_oversized() {
         return plain;
@@ -472,12 +472,21 @@ pub fn decode_entry(key: &ObjectKey, text: &str) -> Option<Arc<Entry>> {
 }
 
 impl WireShard {
+    /// The fields that hold exporters.
+    fn exporter_fields(&mut self) -> [&mut Vec<WireObject>; 2] {
+        [&mut self.objects, &mut self.routes]
+    }
+
+    fn exporters(&mut self) -> impl Iterator<Item = &mut WireObject> {
+        self.exporter_fields().into_iter().flatten()
+    }
+
     /// Converts to the compact form each object that is too large even for a shard of its own, and returns whether
     /// there are any. All other objects keep format 1, because the writer cannot know whether a host-only server or a
     /// command of an older release reads them.
     fn compact_oversized(&mut self) -> bool {
         let mut has_any = false;
-        for object in self.objects.iter_mut().chain(&mut self.routes) {
+        for object in self.exporters() {
             let bytes = object.min_list_bytes();
             if bytes > MAX_JSON || bytes > MAX_DATA / 2 && encode(object, 0, String::new()).is_none() {
                 object.number_lists();
@@ -503,28 +512,27 @@ impl WireShard {
 
     /// Makes equal names use one allocation.
     fn share_names(&mut self) {
-        let objects = self.objects.iter_mut().chain(&mut self.routes).flat_map(|object| {
+        let mut known = HashSet::<Arc<str>>::new();
+        let mut share = |name: &mut Arc<str>| match known.get(name) {
+            Some(first) => *name = Arc::clone(first),
+            None => known.extend([Arc::clone(name)]),
+        };
+        for object in self.exporters() {
             let exports = object.exports.iter_mut();
             let names = exports.flat_map(|one| [&mut one.cluster, &mut one.workload.namespace, &mut one.workload.name]);
-            names.chain(&mut object.member).chain([&mut object.namespace, &mut object.name])
-        });
-        let backends = self.backends.iter_mut().flat_map(|one| [&mut one.member, &mut one.namespace, &mut one.name]);
-        let mut known = HashSet::<Arc<str>>::new();
-        for name in objects.chain(backends) {
-            match known.get(name) {
-                Some(first) => *name = Arc::clone(first),
-                None => known.extend([Arc::clone(name)]),
-            }
+            names.chain(&mut object.member).chain([&mut object.namespace, &mut object.name]).for_each(&mut share);
         }
+        self.backends.iter_mut().flat_map(|one| [&mut one.member, &mut one.namespace, &mut one.name]).for_each(share);
     }
 
     /// Returns the entries; `None` if one has an unknown kind or source.
-    fn decode(self) -> Option<Shard> {
+    fn decode(mut self) -> Option<Shard> {
+        let exporters = self.exporter_fields().map(std::mem::take);
         let members = self.members.into_iter();
         let entries = members
             .map(|(name, networks)| Some((ObjectKey::observed_member(&name), Entry::Member(networks))))
             .chain(self.clusters.into_iter().map(WireCluster::decode))
-            .chain(self.objects.into_iter().chain(self.routes).map(WireObject::decode))
+            .chain(exporters.into_iter().flatten().map(WireObject::decode))
             .chain(self.backends.into_iter().map(WireBackend::decode));
         entries.map(|entry| entry.map(|(key, entry)| (key, Arc::new(entry)))).collect()
     }
