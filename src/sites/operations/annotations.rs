@@ -282,7 +282,9 @@ fn next_state(last: Option<&AnnotationState>, seen: &Sighting, evidence: Evidenc
         return AnnotationState { version: if evidence == Evidence::Found { 0 } else { version }, ..next };
     };
     let is_new = seen.created != last.seen.created;
-    let has_changed = seen.cordoned != last.seen.cordoned;
+    // A batch has only the last of several watched edits, which may have the same value as before.
+    let is_watched_again = evidence == Evidence::Watched && seen.revision > last.seen.revision;
+    let has_changed = seen.cordoned != last.seen.cordoned || is_watched_again;
     let is_edit = match evidence {
         Evidence::Watched => has_changed || is_new,
         Evidence::AfterRestore if seen.created > last.seen.created => true,

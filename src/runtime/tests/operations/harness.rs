@@ -158,7 +158,9 @@ impl Site {
             Some(old) => Object { object_generation: Some(self.edits), ..old.with_resource(resource) },
             None => Object { uid, created: Some(self.server.now), object_generation: Some(1), ..Object::new(resource) },
         };
-        let evidence = if self.objects.contains_key(key) { Evidence::Watched } else { Evidence::Found };
+        let is_cordoned = |object: &Object| matches!(&object.resource, Resource::Cluster(fact) if fact.cordoned);
+        let edits_cordon = self.objects.get(key).is_some_and(|old| is_cordoned(old) != is_cordoned(&object));
+        let evidence = if edits_cordon { Evidence::Watched } else { Evidence::Found };
         self.deliver(key, Some(object.into()), evidence, None);
     }
 

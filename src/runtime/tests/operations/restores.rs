@@ -167,6 +167,23 @@ fn a_watched_edit_counts_although_it_brings_back_an_earlier_object() {
 }
 
 #[test]
+fn an_edit_counts_that_arrives_in_one_batch_with_the_correction_of_a_restore() {
+    for mut network in read_only() {
+        for (cordoned, revision) in [(true, 1000), (false, 2000)] {
+            let backup = network.edit(!cordoned);
+            network.edit(cordoned);
+            network.sites[PARIS].recreate(&entry(), &backup);
+            network.settle_as(cordoned);
+
+            // A batch has only the last of the two changes, which equals the restored annotation.
+            let edited = changed(&network.sites[PARIS].objects[&entry()], !cordoned, revision);
+            network.sites[PARIS].deliver(&entry(), Some(edited), Evidence::Watched, None);
+            network.settle_as(!cordoned);
+        }
+    }
+}
+
+#[test]
 fn an_edit_counts_that_was_made_while_the_site_was_stopped() {
     for mut network in read_only() {
         let last = network.edit(true);
