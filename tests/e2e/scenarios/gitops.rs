@@ -101,7 +101,7 @@ fn the_guide_installs_mcdns_and_a_member_from_manifests() {
     ));
     let zone = format!("{SYSTEM}/galactic");
     until_health(host, kinds::DOMAIN, &zone, "Progressing", "waiting for mcdns");
-    let mcdns = start_pod(&world, &[]);
+    let mut mcdns = start_pod(&world, &[]);
     until_health(host, kinds::DOMAIN, &zone, "Healthy", "example.com is served");
     run(&guide.add_member);
     host.create(kinds::CLUSTER, &manifests::parse(&guide.cluster_at(world.port(1).expect("a member")))[0]);
@@ -120,7 +120,7 @@ fn the_guide_installs_mcdns_and_a_member_from_manifests() {
     provision_service(member, ONE, true);
     mcdns.until_data(NAME, &[ONE]);
     assert_eq!(mcdns.ask(NAME).expect("an answer").ttl, Some(7));
-    assert!(!mcdns.page("/findings").expect("the findings").1.contains("ohio-1"));
+    mcdns.until_page("/findings", |code, findings| code == 200 && !findings.contains("ohio-1"));
 }
 
 #[test]

@@ -207,14 +207,13 @@ impl Installation {
         });
     }
 
-    /// Waits until the answers are those of the new installation, and the verdict is ok.
+    /// Waits until the verdict is ok, and the answers are those of the new installation.
     pub(super) fn until_restored(&self) {
-        wait_within(PATIENCE, "the answers are as before", || {
+        wait_within(PATIENCE, "the verdict is ok, and the answers are as before", || {
+            verdict_is_ok(self.terminal.output("mcdns status"))?;
             let found = self.answers();
             if found == self.healthy { Ok(()) } else { Err(format!("expected {:?}\nfound    {found:?}", self.healthy)) }
         });
-        self.until_verdict_is_ok();
-        assert_eq!(self.answers(), self.healthy);
     }
 
     fn until_verdict_is_ok(&self) {

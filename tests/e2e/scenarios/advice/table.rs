@@ -46,7 +46,10 @@ pub(super) const ROWS: &[Row] = &[
             advice.paste_only("mcdns cordon");
             site.until_served(WEB, &[OHIO]);
             advice.says("once it is repaired");
+            let wait = format!("kubectl -n {SYSTEM} wait kubefedcluster/tokyo --timeout 90s");
+            site.terminal.run(&format!("{wait} --for condition=Offline"));
             site.world.member(TOKYO).revive();
+            site.terminal.run(&format!("{wait} --for condition=Ready"));
             advice.paste_only("mcdns uncordon");
         },
     },
