@@ -341,7 +341,7 @@ fn an_annotated_backend_replaces_its_route_and_fails_over(#[case] kind: &str) {
 }
 
 /// Returns alternative versions of each of several interdependent objects, for the property test. No status is stale,
-/// so the order of changes does not matter.
+/// and no published address is private, so the order of changes does not matter.
 fn versions() -> Vec<Vec<String>> {
     let selective = "allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {tier: public}}}}";
     let set = |host: &str| {
@@ -350,6 +350,7 @@ fn versions() -> Vec<Vec<String>> {
     };
     let service = |spec| annotations::service("new/hostname: 'a.example.com, c.example.com'", spec);
     let backend = "rules: [{backendRefs: [{name: web}]}]";
+    let public = |slice: String| slice.replace("10.0.0.", "198.51.100.");
     vec![
         vec![gateway("edge", ADDRESS, ""), gateway("edge", "192.0.2.2", selective)],
         vec![set(""), set("hostname: b.example.com")],
@@ -362,10 +363,10 @@ fn versions() -> Vec<Vec<String>> {
             service("type: ExternalName, externalName: 192.0.2.6"),
         ],
         vec![
-            annotations::pods(true, [true, true]),
-            annotations::pods(false, [false, true]),
-            annotations::pods(false, [false, false]),
-            slice("other", true).replace("other-1", "web-1"),
+            public(annotations::pods(true, [true, true])),
+            public(annotations::pods(false, [false, true])),
+            public(annotations::pods(false, [false, false])),
+            public(slice("other", true).replace("other-1", "web-1")),
         ],
         vec![annotations::node(1, true), annotations::node(1, false)],
         vec![annotations::node(2, true), annotations::node(2, false)],
