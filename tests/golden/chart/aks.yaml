@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -101,8 +101,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -114,8 +114,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 rules:
 - apiGroups:
@@ -225,8 +225,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-team
 rules:
 - apiGroups:
@@ -259,8 +259,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -279,8 +279,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -301,8 +301,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -423,8 +423,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -444,8 +444,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -468,8 +468,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -497,8 +497,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -523,8 +523,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -570,8 +570,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.6"
-        helm.sh/chart: mcdns-0.1.6
+        app.kubernetes.io/version: "0.1.7"
+        helm.sh/chart: mcdns-0.1.7
     spec:
       automountServiceAccountToken: true
       containers:
@@ -583,7 +583,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.6
+        image: mcdns:0.1.7
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -692,8 +692,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -706,7 +706,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.6
+    image: mcdns:0.1.7
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

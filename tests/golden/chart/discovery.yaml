@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -106,8 +106,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -119,8 +119,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-host-member
 rules:
 - apiGroups:
@@ -192,8 +192,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 rules:
 - apiGroups:
@@ -303,8 +303,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-team
 rules:
 - apiGroups:
@@ -337,8 +337,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-host-member
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -357,8 +357,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -377,8 +377,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -399,8 +399,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -521,8 +521,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -542,8 +542,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -563,8 +563,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -592,8 +592,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -618,8 +618,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -670,8 +670,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.6"
-        helm.sh/chart: mcdns-0.1.6
+        app.kubernetes.io/version: "0.1.7"
+        helm.sh/chart: mcdns-0.1.7
     spec:
       automountServiceAccountToken: true
       containers:
@@ -685,7 +685,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.6
+        image: mcdns:0.1.7
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -788,8 +788,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: galactic
   namespace: kube-federation-system
 reserveServiceNames: true
@@ -807,8 +807,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: host
   namespace: kube-federation-system
 spec:
@@ -827,8 +827,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -840,7 +840,7 @@ spec:
     - SOA
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
-    image: mcdns:0.1.6
+    image: mcdns:0.1.7
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

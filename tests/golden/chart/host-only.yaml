@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -97,8 +97,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -110,8 +110,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -139,8 +139,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -165,8 +165,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -210,8 +210,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.6"
-        helm.sh/chart: mcdns-0.1.6
+        app.kubernetes.io/version: "0.1.7"
+        helm.sh/chart: mcdns-0.1.7
     spec:
       automountServiceAccountToken: false
       containers:
@@ -222,7 +222,7 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
-        image: mcdns:0.1.6
+        image: mcdns:0.1.7
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -329,8 +329,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -343,7 +343,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.6
+    image: mcdns:0.1.7
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

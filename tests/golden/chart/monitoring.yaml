@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -99,8 +99,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -190,9 +190,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
+    app.kubernetes.io/version: "0.1.7"
     grafana_dashboard: "1"
-    helm.sh/chart: mcdns-0.1.6
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-dashboard
   namespace: kube-federation-system
 ---
@@ -204,8 +204,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 rules:
 - apiGroups:
@@ -315,8 +315,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-team
 rules:
 - apiGroups:
@@ -349,8 +349,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -369,8 +369,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -391,8 +391,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -513,8 +513,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -534,8 +534,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -555,8 +555,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -584,8 +584,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -610,8 +610,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -657,8 +657,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.6"
-        helm.sh/chart: mcdns-0.1.6
+        app.kubernetes.io/version: "0.1.7"
+        helm.sh/chart: mcdns-0.1.7
     spec:
       automountServiceAccountToken: true
       containers:
@@ -670,7 +670,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.6
+        image: mcdns:0.1.7
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -768,8 +768,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
     release: kube-prometheus-stack
   name: mcdns
   namespace: kube-federation-system
@@ -1423,8 +1423,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
     release: kube-prometheus-stack
   name: mcdns
   namespace: kube-federation-system
@@ -1450,8 +1450,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -1464,7 +1464,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.6
+    image: mcdns:0.1.7
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -42,8 +42,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -63,8 +63,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -124,8 +124,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -137,8 +137,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 rules:
 - apiGroups:
@@ -248,8 +248,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-team
 rules:
 - apiGroups:
@@ -282,8 +282,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -302,8 +302,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -324,8 +324,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -446,8 +446,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -467,8 +467,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -488,8 +488,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -517,8 +517,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -542,8 +542,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-peers
   namespace: kube-federation-system
 spec:
@@ -570,8 +570,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -640,8 +640,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.6"
-        helm.sh/chart: mcdns-0.1.6
+        app.kubernetes.io/version: "0.1.7"
+        helm.sh/chart: mcdns-0.1.7
     spec:
       automountServiceAccountToken: true
       containers:
@@ -653,7 +653,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.6
+        image: mcdns:0.1.7
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -793,8 +793,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.6"
-    helm.sh/chart: mcdns-0.1.6
+    app.kubernetes.io/version: "0.1.7"
+    helm.sh/chart: mcdns-0.1.7
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -807,7 +807,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.6
+    image: mcdns:0.1.7
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:
