@@ -1,6 +1,7 @@
 //! Checks that the state directories, flags, settings, admin routes and metrics of release 976648e still work.
 
 mod linked_site;
+mod release_13779453;
 mod release_16a173d;
 mod release_57ab6752;
 mod release_59efd2d3;

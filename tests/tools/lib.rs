@@ -168,7 +168,7 @@ pub const CRANE: Tool = Tool {
     conda: Some(("crane", "0.21.6")),
 };
 /// The last release of mcdns, for upgrade tests.
-pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "57ab6752", recipe: Recipe::Commit, conda: None };
+pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "13779453", recipe: Recipe::Commit, conda: None };
 /// The last release of mcdns whose TrafficPolicies and Drains lack the condition `Ready`.
 pub const RELEASE_0_1_4: Tool = Tool { name: "mcdns", version: "66c19f14", recipe: Recipe::Commit, conda: None };
 /// The last release of mcdns without `mcdns pin` and member checks.
