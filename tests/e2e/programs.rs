@@ -65,24 +65,6 @@ pub fn other_version() -> PathBuf {
     other
 }
 
-/// The last release whose TrafficPolicies and Drains lack the condition `Ready`.
-#[track_caller]
-pub fn release_0_1_4() -> PathBuf {
-    tools::RELEASE_0_1_4.path()
-}
-
-/// The last release without `mcdns pin` and member checks.
-#[track_caller]
-pub fn release_0_1_3() -> PathBuf {
-    tools::RELEASE_0_1_3.path()
-}
-
-/// The last release without pins and strong digests.
-#[track_caller]
-pub fn release_0_1_2() -> PathBuf {
-    tools::RELEASE_0_1_2.path()
-}
-
 /// The top of the repository.
 pub fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")

@@ -169,12 +169,6 @@ pub const CRANE: Tool = Tool {
 };
 /// The last release of mcdns, for upgrade tests.
 pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "13779453", recipe: Recipe::Commit, conda: None };
-/// The last release of mcdns whose TrafficPolicies and Drains lack the condition `Ready`.
-pub const RELEASE_0_1_4: Tool = Tool { name: "mcdns", version: "66c19f14", recipe: Recipe::Commit, conda: None };
-/// The last release of mcdns without `mcdns pin` and member checks.
-pub const RELEASE_0_1_3: Tool = Tool { name: "mcdns", version: "59efd2d3", recipe: Recipe::Commit, conda: None };
-/// The last release of mcdns without pins and strong digests.
-pub const RELEASE_0_1_2: Tool = Tool { name: "mcdns", version: "660c9e76", recipe: Recipe::Commit, conda: None };
 
 /// An external program at a pinned version.
 #[derive(Debug)]

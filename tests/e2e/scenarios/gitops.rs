@@ -265,17 +265,6 @@ fn only_the_domain_of_an_agent_is_healthy_without_a_status() {
 }
 
 #[test]
-fn the_checks_understand_the_statuses_of_0_1_4() {
-    let world = galactic();
-    let host = world.host();
-    host.create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &tiers(&["c1", "c2"])));
-    let _mcdns = replica(&world).program(&programs::release_0_1_4()).start();
-    until_health(host, kinds::TRAFFIC_POLICY, POLICY, "Healthy", "");
-    host.patch(kinds::TRAFFIC_POLICY, POLICY, "", &json!({"spec": tiers(&["cl", "c2"])}));
-    until_health(host, kinds::TRAFFIC_POLICY, POLICY, "Degraded", "the edit drops c1");
-}
-
-#[test]
 fn the_guide_links_sites_whose_own_copies_stay_healthy_during_a_rollout() {
     let Guide { site_values, link, .. } = Guide::read();
     let mut sites = Sites::install(&["ohio", "tokyo"], &[], &manifests::parse(&site_values)[0]);

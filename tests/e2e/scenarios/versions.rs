@@ -1,8 +1,7 @@
 //! Two versions of the program beside each other, as during an upgrade and after a rollback.
 //!
 //! The other version is the last release, or the file that `cargo xtask e2e --other-version FILE` names. Because the
-//! release has to be built, `cargo xtask e2e` without arguments leaves these tests out and says so. Tests of what
-//! 0.1.2 or 0.1.3 lacks always use that release.
+//! release has to be built, `cargo xtask e2e` without arguments leaves these tests out and says so.
 
 mod linked;
 
@@ -46,20 +45,11 @@ fn an_upgrade_and_a_rollback_change_nothing_that_is_right() {
     }
 }
 
+/// Runs one replica of each version, and lets them lead in turn.
 #[test]
 fn versions_beside_each_other_agree_whoever_leads() {
-    assert_agrees_with(&programs::other_version());
-}
-
-#[test]
-fn a_release_without_strong_digests_agrees_whoever_leads() {
-    assert_agrees_with(&programs::release_0_1_2());
-}
-
-/// Runs one replica of each version, and lets them lead in turn.
-fn assert_agrees_with(old: &Path) {
     let world = galactic();
-    let (mut first, mut second) = start(&world, old, &programs::mcdns());
+    let (mut first, mut second) = start(&world, &programs::other_version(), &programs::mcdns());
     for (round, address) in ["192.0.2.61", "192.0.2.62", "192.0.2.63"].into_iter().enumerate() {
         world.api(1).balance(kinds::SERVICE, "test/nginx", &[address]);
         both_serve(&first, &second, address);

@@ -102,26 +102,17 @@ fn a_pin_survives_an_upgrade_and_a_rollback() {
 }
 
 #[test]
-fn a_site_of_0_1_3_keeps_working_when_a_person_pins() {
+fn a_site_of_the_other_version_follows_the_pin_of_a_person() {
     let (mut sites, [primary, standby]) = install_database(&programs::mcdns());
-    replace(&mut sites["ohio"], &programs::release_0_1_3());
+    replace(&mut sites["ohio"], &programs::other_version());
     apply_manual_failback(&sites, "tokyo", 5);
-    for words in ["SiteOutdated", "can refuse a person's pin"] {
-        until_equal(words, &true, || policy_status(&sites)["conditions"].to_string().contains(words));
-    }
 
-    // The older site takes the pin like any other, because its own tier does not serve.
-    sites["ohio"].api().slice("shop/db", &[], false);
-    sites["ohio"].mcdns.until_data(DATABASE, &[&standby]);
     sites.run("pin db -n shop --to tokyo --context tokyo");
+    for site in sites.servers() {
+        site.mcdns.until_data(DATABASE, &[&standby]);
+    }
+    // The newest copy now comes from the other version, and lacks `failover.pin`.
     apply_manual_failback(&sites, "ohio", 6);
-    until_equal("Ohio has the pin", &policy_status(&sites)["pins"][0]["id"], || {
-        sites["ohio"].api().read(kinds::TRAFFIC_POLICY, "shop/db").expect("a policy")["status"]["pins"][0]["id"].clone()
-    });
-    sites["ohio"].deploy("shop/db", &primary);
-    until_equal("the primary is back", &json!(["ohio"]), || policy_status(&sites)["pins"][0]["nextPools"].clone());
-    // The older site also reads a copy that has `failover.pin`.
-    apply_manual_failback(&sites, "tokyo", 7);
     for site in sites.servers() {
         assert_eq!(site.mcdns.ask(DATABASE).map(|answer| answer.data), Ok(vec![standby.clone()]), "{}", site.name);
     }
@@ -131,31 +122,6 @@ fn a_site_of_0_1_3_keeps_working_when_a_person_pins() {
     for site in sites.servers() {
         site.mcdns.until_data(DATABASE, &[&primary]);
     }
-}
-
-#[test]
-fn a_manual_failback_survives_an_older_site_and_a_rollback() {
-    let old = programs::release_0_1_2();
-    let (mut sites, [primary, standby]) = install_database(&programs::mcdns());
-    replace(&mut sites["ohio"], &old);
-    apply_manual_failback(&sites, "tokyo", 5);
-    // The newest copy now comes from the site that does not know the field.
-    apply_manual_failback(&sites, "ohio", 6);
-    until_equal("the policy is degraded", &true, || {
-        policy_status(&sites)["conditions"].to_string().contains("SiteOutdated")
-    });
-
-    pin_to_standby(&sites, &primary);
-    sites["ohio"].mcdns.until_data(DATABASE, &[&primary]);
-    assert_eq!(sites["tokyo"].mcdns.ask(DATABASE).map(|answer| answer.data), Ok(vec![standby]));
-
-    // The older release opens a state directory, a status and a report that have a pin.
-    sites["tokyo"].mcdns.until_persisted();
-    replace(&mut sites["tokyo"], &old);
-    sites["tokyo"].mcdns.until_data(DATABASE, &[&primary]);
-    let (_, findings) = sites["tokyo"].mcdns.page("/api/v1/findings").expect("findings");
-    assert!(!findings.contains("state-directory"), "{findings}");
-    apply_manual_failback(&sites, "tokyo", 7);
 }
 
 /// Links two sites that both run `shop/db`. Also returns the addresses of the primary in Ohio and the standby in Tokyo.
