@@ -2,8 +2,6 @@
 //!
 //! Everything is kept in wire format (RFC 1035 section 3), which the answer path sends and which compares in the order
 //! of RFC 4034 section 6.
-//!
-//! This crate is internal to mcdns and no interface. Other programs use `mcdns-core`.
 
 mod name;
 pub mod rdata;

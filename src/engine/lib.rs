@@ -24,8 +24,6 @@
 //!
 //! Tests check that the order of observations never matters, that an incremental result equals the full one, and that
 //! one bad object never affects another.
-//!
-//! This crate is internal to mcdns and has no stable API. Other programs use `mcdns-core`.
 
 mod adapters;
 #[cfg_attr(clippy, deprecated = "the program uses only the successors")]

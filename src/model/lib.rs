@@ -1,7 +1,5 @@
 //! The values that sources report and the engine computes with: identities, parsed objects, the addresses of workloads,
 //! policies and findings.
-//!
-//! This crate is internal to mcdns and has no stable interface. Other programs use `mcdns-core`.
 
 #![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
 

@@ -17,8 +17,6 @@
 //! * a plan is deterministic and ordered, and has a checksum over its changes.
 //!
 //! This crate does no I/O and reads no clock; `mcdns-publish` does both.
-//!
-//! This crate is internal to mcdns and has no stable API. Other programs use `mcdns-core`.
 
 mod change;
 mod compute;

@@ -330,7 +330,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 mod tests {
     use tokio::sync::mpsc;
 
-    use mcdns_core::model::Observation;
+    use mcdns_model::Observation;
 
     use super::*;
     use crate::directory::Batch;

@@ -1,10 +1,8 @@
 //! Wraps the engine's API in one place, so that the benchmarks measure the same work when that API changes.
 
 use anyhow::Context;
-use mcdns_core::{
-    answer::Entry,
-    dns::{OwnerName, RecordType},
-};
+use mcdns_answer::Entry;
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Engine, Options};
 use mcdns_model::Observation;
 

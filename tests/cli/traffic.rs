@@ -4,11 +4,9 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use mcdns_core::{
-    clients::ClientMap,
-    records::{Engine, Options},
-    traffic::{AddressVerdict, ProbeResult, Vote},
-};
+use mcdns_answer::clients::ClientMap;
+use mcdns_engine::{Engine, Options};
+use mcdns_model::traffic::{AddressVerdict, ProbeResult, Vote};
 use mcdns_sources::directory::{self, Directory};
 use serde_json::{Value, json};
 

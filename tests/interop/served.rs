@@ -2,7 +2,8 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use mcdns_core::{answer::Snapshot, dns::Serial};
+use mcdns_answer::Snapshot;
+use mcdns_dns::Serial;
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Freshness, Options, State, Tls, open};

@@ -128,7 +128,7 @@ fn address(availability_zone: u32, service: u32) -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use mcdns_core::dns::OwnerName;
+    use mcdns_dns::OwnerName;
 
     use super::*;
 

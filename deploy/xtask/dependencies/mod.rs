@@ -22,7 +22,7 @@ use crate::{
     process::{cargo, output},
 };
 use graph::{DependencyKind, Package, Workspace};
-use table::{CrateRules, FOR_ALL_TESTS, INTERFACE, PURE, Purpose, rules_for};
+use table::{CrateRules, FOR_ALL_TESTS, PURE, Purpose, rules_for};
 
 /// A rule that a package breaks.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -115,20 +115,11 @@ fn check_internal_dependency(
     }
     // A package without rules is reported separately.
     let Some(target) = rules_for(&imported.directory) else { return };
-    if target.directory == INTERFACE {
-        if dependency.kind != DependencyKind::Development && rules.purpose != Purpose::Testing {
-            let problem = format!("uses {} ({})", imported.name, dependency.kind);
-            violations.push(violation(
-                package,
-                problem,
-                "the program uses the internal crates, and not their released interface",
-            ));
-        }
-        return;
-    }
     let allowed = match dependency.kind {
         DependencyKind::Normal | DependencyKind::Build => rules.may_use.allows(target),
-        DependencyKind::Development => rules.may_use.allows(target) || rules.tests_may_use.allows(target),
+        DependencyKind::Development => {
+            PURE.contains(&target.directory) || rules.may_use.allows(target) || rules.tests_may_use.allows(target)
+        }
     };
     if !allowed {
         let problem = format!("{} uses {} ({})", rules.display_name(), target.display_name(), dependency.kind);

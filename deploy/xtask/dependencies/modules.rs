@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn each_part_of_the_engine_imports_only_earlier_ones() {
-        let parts = ["facts", "guard", "traffic", "layer", "inspect", "output", "engine", "simulation", "compat"];
+        let parts = ["facts", "guard", "traffic", "layer", "inspect", "output", "engine", "simulation"];
         let graph = imports(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../src/engine")).unwrap();
         for (index, part) in parts.iter().enumerate() {
             let later: Vec<_> = parts[index..].iter().filter(|other| graph[*part].contains(**other)).collect();

@@ -45,10 +45,9 @@ pub(super) struct Ban {
     pub(super) reason: &'static str,
 }
 
-/// The pure crates, which do no I/O. Each is also checked for import cycles between its top-level modules.
+/// The pure crates, which do no I/O. Every test may use them. Each is also checked for import cycles between its
+/// top-level modules.
 pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/answer", "src/plan", "src/engine"];
-/// The released interface of the pure crates. Every test may use it, and the program must not.
-pub(super) const INTERFACE: &str = "src/core";
 /// The crates that the tests of every crate may use.
 pub(super) const FOR_ALL_TESTS: [&str; 2] = ["features", "scale"];
 
@@ -126,7 +125,6 @@ pub(super) const RULES: &[CrateRules] = &[
     pure("src/answer", CrateSet::These(&["src/dns", "src/model"])),
     pure("src/plan", CrateSet::These(&["src/dns", "src/model"])),
     pure("src/engine", CrateSet::These(&["src/dns", "src/model", "src/answer", "src/plan"])),
-    pure(INTERFACE, CrateSet::PureAnd(&[])),
     CrateRules {
         directory: "src/api",
         may_use: NONE,
@@ -444,15 +442,6 @@ pub(super) const RULES: &[CrateRules] = &[
         }],
         banned_transitively: &[],
         reason: "the cases use only the network, so that they can test any name server",
-    },
-    CrateRules {
-        directory: "tests/compatibility/interface",
-        may_use: CrateSet::All,
-        tests_may_use: NONE,
-        purpose: Purpose::Testing,
-        banned: &[],
-        banned_transitively: &[],
-        reason: "it names every public item of the released crates",
     },
     CrateRules {
         directory: "tests/*",

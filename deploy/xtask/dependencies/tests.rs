@@ -89,10 +89,10 @@ fn transitive_dependencies_of_pure_crates_are_checked() {
 }
 
 #[test]
-fn only_tests_use_the_released_interface() {
-    let uses = |kind| vec![with(package(""), kind, "src/core"), package("src/core")];
+fn every_test_may_use_the_pure_crates() {
+    let uses = |kind| vec![with(package("src/api"), kind, "src/engine"), package("src/engine")];
     assert_eq!(violations(uses(DependencyKind::Development)), Vec::<String>::new());
-    assert!(only_violation(uses(DependencyKind::Normal)).contains("not their released interface"));
+    assert!(only_violation(uses(DependencyKind::Normal)).contains("src/api uses src/engine"));
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_directory_without_rules_is_refused() {
 
 #[test]
 fn a_manifest_that_does_not_inherit_is_refused_line_by_line() {
-    let mut core = package("src/core");
+    let mut core = package("src/model");
     core.manifest = "[package]\nversion = \"1.0.0\"\n[dependencies]\nserde = \"1\"\n".parse().expect("TOML");
     let found = violations(vec![core]);
     assert_eq!(found.len(), 7, "{found:#?}");
@@ -141,7 +141,7 @@ fn a_manifest_that_does_not_inherit_is_refused_line_by_line() {
 
 #[test]
 fn a_nested_src_directory_is_refused() {
-    let mut core = package("src/core");
+    let mut core = package("src/model");
     core.library = Some("src/lib.rs".to_owned());
     assert!(only_violation(vec![core]).contains("its library starts at `src/lib.rs`"));
 }
@@ -150,15 +150,15 @@ fn a_nested_src_directory_is_refused() {
 fn metadata_gives_directories_kinds_and_the_library() {
     let metadata = r#"{"workspace_root": "/w", "packages": [
         {"name": "mcdns", "license": "Apache-2.0", "manifest_path": "/w/Cargo.toml", "dependencies": [], "targets": []},
-        {"name": "mcdns-core", "license": "Apache-2.0", "manifest_path": "/w/src/core/Cargo.toml",
+        {"name": "mcdns-model", "license": "Apache-2.0", "manifest_path": "/w/src/model/Cargo.toml",
          "dependencies": [{"name": "serde", "kind": null}, {"name": "insta", "kind": "dev"}, {"name": "cc", "kind": "build"}],
-         "targets": [{"kind": ["test"], "src_path": "/w/src/core/tests/zones.rs"},
-                     {"kind": ["lib"], "src_path": "/w/src/core/lib.rs"}]}]}"#;
+         "targets": [{"kind": ["test"], "src_path": "/w/src/model/tests/zones.rs"},
+                     {"kind": ["lib"], "src_path": "/w/src/model/lib.rs"}]}]}"#;
     let workspace = Workspace::parse(metadata, |_| Ok(MANIFEST.to_owned())).expect("the metadata is read");
     assert_eq!(workspace.license.as_deref(), Some("Apache-2.0"));
     let [root, core] = &workspace.packages[..] else { panic!("{workspace:#?}") };
     assert_eq!((root.directory.as_str(), root.library.as_deref()), ("", None));
-    assert_eq!((core.directory.as_str(), core.library.as_deref()), ("src/core", Some("lib.rs")));
+    assert_eq!((core.directory.as_str(), core.library.as_deref()), ("src/model", Some("lib.rs")));
     let kinds: Vec<_> = core.uses.iter().map(|dependency| (dependency.name.as_str(), dependency.kind)).collect();
     assert_eq!(
         kinds,

@@ -5,11 +5,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    plan::{ManagerId, Ownership, RecordSet},
-};
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd::Etcd;
+use mcdns_plan::{ManagerId, Ownership, RecordSet};
 use mcdns_publish::{
     Publisher,
     battery::{self, Subject, Trouble},

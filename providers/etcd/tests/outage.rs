@@ -9,12 +9,10 @@ use std::{
 };
 
 use etcd_client::{DeleteOptions, GetOptions};
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Change, GuardOptions, ManagerId, PlanOptions, WantedName},
-    records::ChangedNames,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::ChangedNames;
 use mcdns_etcd::Etcd;
+use mcdns_plan::{Change, GuardOptions, ManagerId, PlanOptions, WantedName};
 use mcdns_publish::{
     Batch, Outcome, PublishError, PublishedZone, Publisher, ReadName, Timing, WantedSource, ZoneHandle, ZoneReport,
     battery::{TestSite, Wishes, wish},

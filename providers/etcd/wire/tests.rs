@@ -1,9 +1,7 @@
 //! Tests the format of keys and values, and that records survive a round trip.
 
-use mcdns_core::{
-    plan::{CurrentName, RecordSet},
-    steering::Target as SteeringTarget,
-};
+use mcdns_model::steering::Target as SteeringTarget;
+use mcdns_plan::{CurrentName, RecordSet};
 use mcdns_publish::battery::{random_zone, wish};
 
 use super::*;
@@ -108,7 +106,7 @@ fn an_address_in_two_clusters_has_a_key_for_each() {
     let address: IpAddr = "192.0.2.1".parse().expect("an address");
     for cluster in ["east", "west"] {
         let (target, addresses) = (SteeringTarget::Address(address), [address].into());
-        wanted.targets.push(mcdns_core::plan::ClusterTarget { cluster: cluster.into(), target, addresses });
+        wanted.targets.push(mcdns_model::steering::ClusterTarget { cluster: cluster.into(), target, addresses });
     }
     let group = codec().translate(&wanted).expect("a group");
     let pairs = codec().pairs(&apex(), &group, Placement::AT_KEY);
@@ -157,7 +155,7 @@ fn txt_records_with_arbitrary_octets_survive_a_round_trip() {
         });
         let mut wanted = wish(&apex(), "t 60 TXT x").expect("a valid record");
         let data: Box<[u8]> = strings.collect();
-        wanted.rrsets = vec![mcdns_core::dns::Rrset::new(RecordType::TXT, 60, vec![data])];
+        wanted.rrsets = vec![mcdns_dns::Rrset::new(RecordType::TXT, 60, vec![data])];
         codec().translate(&wanted)
     };
     for octets in [&b"plain"[..], b"a\\b\"c;", &[0xff, 0, 0x80], &[b'x'; 255], &[b'y'; 600]] {

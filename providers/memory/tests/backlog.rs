@@ -10,9 +10,10 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_core::{model::Timestamp, records::ChangedNames};
 use mcdns_dns::OwnerName;
+use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
+use mcdns_model::Timestamp;
 use mcdns_plan::{Change, CurrentZone, Group, GuardOptions, PlanOptions, RateLimit, RecordSet, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, Outcome, PublishError, PublishedZone, Publisher, ReadName, Reviewed,

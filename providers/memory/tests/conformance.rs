@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{ManagerId, RecordSet},
-};
+use mcdns_dns::OwnerName;
 use mcdns_memory::{Fault, Memory, Store};
+use mcdns_plan::{ManagerId, RecordSet};
 use mcdns_publish::{
     Publisher,
     battery::{self, Subject, Trouble},

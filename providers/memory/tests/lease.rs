@@ -7,14 +7,14 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{ClusterTarget, GuardOptions, ManagerId, PlanOptions, RecordSet},
-    records::ChangedNames,
-    steering::Target,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
+use mcdns_model::{
+    Timestamp,
+    steering::{ClusterTarget, Target},
+};
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, RecordSet};
 use mcdns_publish::{
     PublishError, PublishedZone, Scope, Timing, ZoneHandle, ZoneReport,
     battery::{TestSite, Wishes},

@@ -3,12 +3,10 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    dns::{OwnerName, RecordType},
-    model::Timestamp,
-    plan::{Group, GuardOptions, PlanOptions, Policy, RecordSet, type_family},
-};
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_memory::{Memory, Store};
+use mcdns_model::Timestamp;
+use mcdns_plan::{Group, GuardOptions, PlanOptions, Policy, RecordSet, type_family};
 use mcdns_publish::{
     PublishedZone, Scope,
     battery::{Wishes, wish},

@@ -2,16 +2,14 @@
 
 use std::sync::{Arc, Mutex};
 
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{GuardOptions, ManagerId, PlanOptions, RecordSet, SkipReason},
-    records::{EmptyLevels, Engine, Options},
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Engine, Options};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, HostAddressesFact, IngressRecordFact,
     LoadBalancerItem, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
 };
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, RecordSet, SkipReason};
 use mcdns_publish::{EngineSource, PublishedZone, Scope};
 use tokio::sync::watch;
 

@@ -70,7 +70,7 @@ impl Recorder {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let call = async { connect(&access, &http).await.client.list_hosted_zones().send().await };
         let error = runtime.expect("a runtime").block_on(call).err()?;
-        Some(ApiError::of(&error).into_publish_error(&mcdns_core::dns::OwnerName::root()).kind())
+        Some(ApiError::of(&error).into_publish_error(&mcdns_dns::OwnerName::root()).kind())
     }
 
     fn requests(&self) -> Vec<String> {

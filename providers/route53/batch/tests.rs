@@ -14,7 +14,7 @@ fn registry() -> TxtRegistry {
 
 fn group(owner: &str, addresses: &[u8]) -> Group {
     let data = addresses.iter().map(|last| Box::from([192, 0, 2, *last]));
-    let set = RecordSet::data(mcdns_core::dns::RecordType::A, 60, data);
+    let set = RecordSet::data(mcdns_dns::RecordType::A, 60, data);
     Group::new(name(owner), [set])
 }
 
@@ -73,8 +73,8 @@ fn a_replacement_deletes_the_old_set_and_keeps_the_ownership_record() {
 #[test]
 fn a_deletion_removes_the_ownership_record_and_keeps_foreign_sets() {
     let mut before = current_name(group("www.example.com", &[1]));
-    let foreign = RecordSet::data(mcdns_core::dns::RecordType::TXT, 60, [Box::from(*b"\x01x")]);
-    before.beside.push(mcdns_core::plan::Beside { set: foreign.clone(), ownership: Ownership::Unowned });
+    let foreign = RecordSet::data(mcdns_dns::RecordType::TXT, 60, [Box::from(*b"\x01x")]);
+    before.beside.push(mcdns_plan::Beside { set: foreign.clone(), ownership: Ownership::Unowned });
     let part = part(&Change::Delete { before, reason: String::new() }, LIMITS).expect("a part");
     assert_eq!(
         lines(&part),
@@ -92,7 +92,7 @@ fn a_legacy_ownership_record_is_deleted_as_stored() {
     let group = group("www.example.com", &[1]);
     let text = b"heritage=external-dns,external-dns/owner=prod,external-dns/resource=crd/dns/web";
     let data: Box<[u8]> = std::iter::once(u8::try_from(text.len()).expect("short")).chain(*text).collect();
-    let old = RecordSet::data(mcdns_core::dns::RecordType::TXT, 300, [data]);
+    let old = RecordSet::data(mcdns_dns::RecordType::TXT, 300, [data]);
     let mut before = CurrentName::new(group.clone(), Ownership::Ours);
     before.marks = vec![Mark { owner: name("a-www.example.com"), set: old }];
     let change = Change::Replace { before, after: group, reason: String::new() };
@@ -109,7 +109,7 @@ fn a_legacy_ownership_record_is_deleted_as_stored() {
 
 #[test]
 fn an_oversized_change_replaces_only_the_sets_that_differ() {
-    let aaaa = RecordSet::data(mcdns_core::dns::RecordType::AAAA, 60, [Box::from([1; 16])]);
+    let aaaa = RecordSet::data(mcdns_dns::RecordType::AAAA, 60, [Box::from([1; 16])]);
     let with = |addresses: &[u8]| {
         let group = group("www.example.com", addresses);
         Group::new(group.owner().clone(), group.sets().iter().cloned().chain([aaaa.clone()]))
@@ -127,7 +127,7 @@ fn an_oversized_change_replaces_only_the_sets_that_differ() {
 
 #[test]
 fn a_deletion_repeats_the_stored_text_exactly() {
-    let set = RecordSet::data(mcdns_core::dns::RecordType::CNAME, 60, [name("other.example.net").as_wire().into()]);
+    let set = RecordSet::data(mcdns_dns::RecordType::CNAME, 60, [name("other.example.net").as_wire().into()]);
     let mut raw = encode(&name("c.example.com"), &set).expect("a set");
     raw.resource_records.as_mut().expect("records")[0].value = "Other.Example.NET".to_owned();
     let stored_forms = StoredForms::from([((name("c.example.com"), set.clone()), raw)]);

@@ -6,20 +6,16 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use mcdns_core::{
-    discovery::{DiscoveryOptions, SourceKind},
-    dns::OwnerName,
-    plan::{GuardOptions, Plan, PlanOptions, WantedName, to_text},
-    records::{EmptyLevels, Engine, Options},
-    steering::Target,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Engine, Options};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, HostAddressesFact, ObjectKey, Observation, Resource,
     ResourceKind, Scope as ObjectScope, Timestamp,
-    discovery::{ServiceFact, SliceFact},
+    discovery::{DiscoveryOptions, ServiceFact, SliceFact, SourceKind},
     report::{ListId, Substitution},
+    steering::Target,
 };
-use mcdns_plan::{Urgency, urgencies};
+use mcdns_plan::{GuardOptions, Plan, PlanOptions, Urgency, WantedName, to_text, urgencies};
 use mcdns_publish::{AnnotatedNames, EngineSource, PublishedZone, Scope, Timing, WantedSource, battery::TestSite};
 use rstest::rstest;
 use serde_json::{Value, json};

@@ -6,11 +6,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Change, Group, GuardOptions, PlanOptions, WantedName},
-    records::ChangedNames,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::ChangedNames;
+use mcdns_plan::{Change, Group, GuardOptions, PlanOptions, WantedName};
 use mcdns_publish::{
     Batch, Leadership, Outcome, PublishError, PublishedZone, Scope, WantedSource, ZoneReport, battery::Wishes,
 };
@@ -33,7 +31,7 @@ pub(crate) fn many(count: usize) -> Wishes {
 /// A batch of new names, as the publishing loop would make it.
 fn batch(fixture: &Fixture, names: &Wishes, leadership: Arc<dyn Leadership>) -> Batch {
     let publisher = fixture.publisher(&json!({}));
-    let create = |wanted: &mcdns_core::plan::WantedName| Change::Create {
+    let create = |wanted: &mcdns_plan::WantedName| Change::Create {
         after: publisher.translate(wanted).expect("publishable"),
         reason: String::new(),
     };

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use mcdns_core::{model::Timestamp, traffic::Drain};
 use mcdns_model::{
+    Timestamp,
     check::Severity,
     geography::{Continent, Country},
-    traffic::{ClientRule, WhenDown},
+    traffic::{ClientRule, Drain, WhenDown},
 };
 use mcdns_publish::Scope;
 use rstest::rstest;

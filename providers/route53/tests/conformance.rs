@@ -3,10 +3,8 @@
 use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{ManagerId, RecordSet},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{ManagerId, RecordSet};
 use mcdns_publish::{
     Publisher,
     battery::{self, Subject, Trouble},

@@ -3,12 +3,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{GuardOptions, PlanOptions, WantedName},
-    records::EmptyLevels,
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::EmptyLevels;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, PlanOptions, WantedName};
 use mcdns_publish::{
     Destination, PublishedZone, Scope, WantedSource,
     battery::{TestSite, Wishes},

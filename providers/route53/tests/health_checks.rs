@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use mcdns_core::{model::Timestamp, plan::to_text};
+use mcdns_model::Timestamp;
+use mcdns_plan::to_text;
 use mcdns_publish::Scope;
 use rstest::rstest;
 use serde_json::{Value, json};

@@ -5,8 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::{dns::OwnerName, model::NamespacedName, plan::WantedName, steering::Target};
-use mcdns_model::traffic::{ExternalTarget, Policy};
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    NamespacedName,
+    steering::Target,
+    traffic::{ExternalTarget, Policy},
+};
+use mcdns_plan::WantedName;
 use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
 use support::route53::{Action, Fault};
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use mcdns_core::plan::{GuardOptions, PlanOptions, Policy};
+use mcdns_plan::{GuardOptions, PlanOptions, Policy};
 use mcdns_publish::{OmittedLevels, PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;

@@ -15,7 +15,7 @@ use aws_smithy_http_client::{
     Builder,
     tls::{Provider, rustls_provider::CryptoMode},
 };
-use mcdns_core::plan::Ownership;
+use mcdns_plan::Ownership;
 use mcdns_publish::{Scope, battery::Wishes};
 use serde_json::json;
 use support::moto::Moto;

@@ -4,12 +4,12 @@
 
 use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
 
-use mcdns_core::{
-    model::Timestamp,
-    plan::{GuardOptions, PlanOptions},
-    records::EmptyLevels,
+use mcdns_engine::EmptyLevels;
+use mcdns_model::{
+    Timestamp,
+    traffic::{Affinity, CheckPolicy, Drain, DrainPhase, Policy, Protocol, Weights},
 };
-use mcdns_model::traffic::{Affinity, CheckPolicy, Drain, DrainPhase, Policy, Protocol, Weights};
+use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{Destination, Leadership, Limitation, PublishedZone, Publishing, Scope, Timing};
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -328,7 +328,7 @@ async fn helper_names_are_repaired_and_never_left_behind() {
     assert_eq!(left.collect::<Vec<_>>(), ["_mcdns-1.other.example.com. A 52.0.0.9"]);
 }
 
-fn drain(federation: &Federation, cluster: &str) -> mcdns_core::records::Update {
+fn drain(federation: &Federation, cluster: &str) -> mcdns_engine::compat::Update {
     let drain = Drain { over: Duration::ZERO, ttl: 3600, ..Drain::new(cluster.into()) };
     let mut engine = federation.engine();
     let update = engine.request_drain(&"move".into(), Some(drain), Some(Timestamp(0)));

@@ -3,11 +3,9 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    model::Timestamp,
-    plan::{GuardOptions, PlanOptions},
-    records::EmptyLevels,
-};
+use mcdns_engine::EmptyLevels;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{Destination, Leadership, Publishing, Scope, Timing, battery::TestSite};
 use rstest::rstest;
 use serde_json::json;

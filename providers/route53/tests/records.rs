@@ -1,6 +1,6 @@
 //! Tests the stored record sets and the change batches for aliases, routing policies and ownership.
 
-use mcdns_core::plan::{Ownership, PlanOptions};
+use mcdns_plan::{Ownership, PlanOptions};
 use mcdns_publish::{Scope, battery::Wishes};
 use serde_json::json;
 use support::route53::{Action, RecordSet, Routing};
@@ -10,7 +10,7 @@ use crate::fixture::{APEX, Fixture, desired, name, targeted};
 const OHIO: &str = "shop-1.us-east-2.elb.amazonaws.com";
 const TOKYO: &str = "shop-2.elb.ap-northeast-1.amazonaws.com";
 
-fn of(wanted: impl IntoIterator<Item = mcdns_core::plan::WantedName>) -> Wishes {
+fn of(wanted: impl IntoIterator<Item = mcdns_plan::WantedName>) -> Wishes {
     Wishes(wanted.into_iter().map(|wanted| (wanted.owner.clone(), wanted)).collect())
 }
 
@@ -149,7 +149,7 @@ async fn adopted_sets_are_replaced_whatever_their_formatting_or_routing() {
     let mut writer = fixture.writer(&json!({}));
     let options = PlanOptions { adopt: true, ..PlanOptions::default() };
     let (_leading, leads) = tokio::sync::watch::channel(true);
-    let guard = mcdns_core::plan::GuardOptions { percent: 100, ..Default::default() };
+    let guard = mcdns_plan::GuardOptions { percent: 100, ..Default::default() };
     writer.zone = mcdns_publish::PublishedZone::new(
         writer.publisher.clone(),
         crate::fixture::manager(),

@@ -1,6 +1,6 @@
 //! Tests rejected, denied, failed and malformed calls: the error is reported, and unaffected names are published.
 
-use mcdns_core::plan::SkipReason;
+use mcdns_plan::SkipReason;
 use mcdns_publish::{PublishError, Scope, battery::Wishes};
 use rstest::rstest;
 use serde_json::{Value, json};

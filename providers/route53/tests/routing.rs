@@ -3,10 +3,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    model::Timestamp,
-    plan::{GuardOptions, Plan, PlanOptions},
-};
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, Plan, PlanOptions};
 use mcdns_publish::{PublishedZone, Scope, battery::RoutedRecords};
 use rstest::rstest;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Tests the requests that fail over a name with client rules: what they cost, and when Route 53 refuses them.
 
-use mcdns_core::model::Timestamp;
+use mcdns_model::Timestamp;
 use mcdns_publish::{Scope, battery::TestSite};
 use rstest::rstest;
 use serde_json::json;

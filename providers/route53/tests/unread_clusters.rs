@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::{dns::OwnerName, model::Timestamp, plan::WantedName, steering::Target};
+use mcdns_dns::OwnerName;
+use mcdns_model::{Timestamp, steering::Target};
+use mcdns_plan::WantedName;
 use mcdns_publish::{Scope, WantedSource};
 use rstest::rstest;
 

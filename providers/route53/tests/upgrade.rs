@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    model::Timestamp,
-    plan::{GuardOptions, PlanOptions},
-};
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::{Value, json};

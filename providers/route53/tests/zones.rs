@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::plan::Infrastructure;
+use mcdns_plan::Infrastructure;
 use mcdns_publish::{Neighbour, PublishError, Scope, battery::Wishes};
 use rstest::rstest;
 use serde_json::{Value, json};

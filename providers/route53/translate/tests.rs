@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{dns::parse_rdata_text, model::ClusterName, plan::ClusterTarget};
+use mcdns_dns::parse_rdata_text;
+use mcdns_model::{ClusterName, steering::ClusterTarget};
 use serde_json::{Value, json};
 
 use super::*;

@@ -4,10 +4,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::fixture::{Behaviour, FakeProvider, Fault};
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::{OwnerName, display_rdata, parse_rdata, parse_rdata_text},
-    plan::{Content, ManagerId, RecordSet},
-};
+use mcdns_dns::{OwnerName, display_rdata, parse_rdata, parse_rdata_text};
+use mcdns_plan::{Content, ManagerId, RecordSet};
 use mcdns_publish::{
     Publisher,
     battery::{self, Subject, Trouble},

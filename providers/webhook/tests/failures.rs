@@ -3,10 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use super::fixture::{Behaviour, FakeProvider, Fault, MEDIA_TYPE};
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{Change, Group, PlanOptions},
-};
+use mcdns_dns::OwnerName;
+use mcdns_plan::{Change, Group, PlanOptions};
 use mcdns_publish::{
     Batch, Leadership, Outcome, PublishError, PublishedZone, Publisher, Scope,
     battery::{Wishes, wish},
@@ -48,7 +46,7 @@ fn batch(lines: &[&str]) -> Batch {
 async fn an_ignored_change_is_not_done_and_leaves_no_record_unowned() {
     let provider = FakeProvider::start(Behaviour::default()).await;
     let (publisher, manager) = (publisher(&json!({"url": provider.url()})), "prod".parse().expect("a manager"));
-    let (guard, now) = (mcdns_core::plan::GuardOptions::default(), mcdns_core::model::Timestamp(0));
+    let (guard, now) = (mcdns_plan::GuardOptions::default(), mcdns_model::Timestamp(0));
     let mut zone = PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, leads());
     for lines in [&["www 60 A 192.0.2.1"][..], &["www 60 A 192.0.2.2"], &[]] {
         let desired = Wishes::of(&apex(), lines).expect("valid records");
@@ -209,9 +207,9 @@ async fn a_partly_applied_call_is_completed() {
     // The write is the fifth call, after the negotiation, a read, the adjustment and another read.
     provider.fail(4, Fault::Half);
     for second in 0..5 {
-        zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(second)).await;
+        zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(second)).await;
     }
-    let step = zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(9)).await;
+    let step = zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(9)).await;
     assert!(step.error.is_none() && step.calls == 0, "{step:?}");
     assert_eq!(provider.store().len(), 6, "three records and their ownership records");
 }
@@ -225,11 +223,11 @@ async fn repeated_500_responses_are_bisected_to_the_refused_name() {
     let desired = Wishes::of(&apex(), &lines).expect("valid records");
     let mut zone = zone(publisher(&json!({"url": provider.url()})));
     for second in 0..2 {
-        let step = zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(second)).await;
+        let step = zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(second)).await;
         assert!(matches!(step.error, Some(PublishError::Unavailable { .. })), "the error may be transient: {step:?}");
         assert!(provider.store().is_empty());
     }
-    let step = zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(3)).await;
+    let step = zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(3)).await;
     assert_eq!(step.done, 7, "{step:?}");
     let quarantined: Vec<String> = zone.quarantine().keys().map(ToString::to_string).collect();
     assert_eq!(quarantined, ["n3.example.com"]);
@@ -245,14 +243,14 @@ async fn a_long_backend_outage_quarantines_no_name() {
     provider.set_unavailable(true);
     for second in 0..4 {
         let before = provider.calls();
-        let step = zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(second)).await;
+        let step = zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(second)).await;
         assert!(matches!(step.error, Some(PublishError::Unavailable { .. })), "{step:?}");
         assert!(zone.quarantine().is_empty(), "{:?}", zone.quarantine());
         let calls = provider.calls() - before;
         assert!(calls < 300, "too many calls: {calls}");
     }
     provider.set_unavailable(false);
-    let step = zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(9)).await;
+    let step = zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(9)).await;
     assert!(step.error.is_none() && step.done == 200, "{step:?}");
     assert!(zone.quarantine().is_empty());
     // The success has reset the failure count, so the next HTTP 500 counts as transient again.
@@ -260,7 +258,7 @@ async fn a_long_backend_outage_quarantines_no_name() {
     let desired = Wishes::of(&apex(), &["n0 60 A 192.0.2.99", "n1 60 A 192.0.2.98"]).expect("valid records");
     let before = provider.calls();
     let step = zone
-        .converge(&desired, Scope::Names([owner_name("n0"), owner_name("n1")].into()), mcdns_core::model::Timestamp(10))
+        .converge(&desired, Scope::Names([owner_name("n0"), owner_name("n1")].into()), mcdns_model::Timestamp(10))
         .await;
     assert!(matches!(step.error, Some(PublishError::Unavailable { .. })), "{step:?}");
     assert!(provider.calls() - before < 6, "the batch is not bisected");
@@ -302,7 +300,7 @@ async fn replaced_records_are_sent_as_the_provider_listed_them() {
     provider.put(json!({"dnsName": "aaaa-www.example.com", "recordType": "TXT", "targets": [mark]}));
     let desired = Wishes::of(&apex(), &["www 60 AAAA 2001:db8::2"]).expect("valid records");
     let mut zone = zone(publisher(&json!({"url": provider.url()})));
-    let step = zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(0)).await;
+    let step = zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(0)).await;
     assert_eq!(step.done, 1, "{step:?}");
     let [change, removal] = &provider.log()[..] else { panic!("{:?}", provider.log()) };
     assert_eq!(change["updateOld"][0]["targets"], json!(["2001:DB8:0::1"]));
@@ -316,7 +314,7 @@ async fn replaced_records_are_sent_as_the_provider_listed_them() {
 pub(crate) async fn publish_www(zone: &mut PublishedZone, provider: &FakeProvider, records: &[&str]) -> Vec<String> {
     let lines: Vec<_> = records.iter().map(|record| format!("www 60 {record}")).collect();
     let desired = Wishes::of(&apex(), &lines.iter().map(String::as_str).collect::<Vec<_>>()).expect("valid records");
-    zone.converge(&desired, Scope::Zone, mcdns_core::model::Timestamp(0)).await;
+    zone.converge(&desired, Scope::Zone, mcdns_model::Timestamp(0)).await;
     let sets = provider.store().into_iter().filter(|one| one["dnsName"] == "www.example.com");
     sets.flat_map(|one| serde_json::from_value::<Vec<String>>(one["targets"].clone()).expect("targets")).collect()
 }
@@ -382,6 +380,6 @@ async fn an_invalid_owned_record_is_replaced_in_one_call() {
 
 pub(crate) fn zone(publisher: Arc<dyn Publisher>) -> PublishedZone {
     let manager = "prod".parse().expect("a manager");
-    let guard = mcdns_core::plan::GuardOptions { percent: 100, ..Default::default() };
+    let guard = mcdns_plan::GuardOptions { percent: 100, ..Default::default() };
     PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), guard, leads())
 }

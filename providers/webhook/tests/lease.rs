@@ -4,9 +4,9 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use mcdns_core::{dns::OwnerName, plan::ManagerId};
+use mcdns_dns::OwnerName;
 use mcdns_model::steering::{ClusterTarget, Target};
-use mcdns_plan::WantedName;
+use mcdns_plan::{ManagerId, WantedName};
 use mcdns_publish::{
     WantedSource,
     battery::{TestSite, Wishes},

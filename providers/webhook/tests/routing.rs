@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{GuardOptions, ManagerId, PlanOptions},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{PublishedZone, Scope, battery::RoutedRecords};
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use std::panic::AssertUnwindSafe;
 
 use bolero::{TypeGenerator, produce};
 use fuzzing::check;
-use mcdns_core::dns::{RecordType, parse_rdata_text};
+use mcdns_dns::{RecordType, parse_rdata_text};
 
 use crate::server::{Server, apex, message, name, rcode, record, update};
 

@@ -10,13 +10,11 @@ use std::{
     time::Duration,
 };
 
+use mcdns_answer::{assembly::assemble, master};
 use mcdns_authority::Authority;
 use mcdns_config::{Flags, Settings};
-use mcdns_core::{
-    check::zone::assemble,
-    dns::{OwnerName, RecordType, master, parse_rdata_text},
-    records::{Options, StaticZone, ZoneOptions},
-};
+use mcdns_dns::{OwnerName, RecordType, parse_rdata_text};
+use mcdns_engine::{Options, StaticZone, ZoneOptions};
 use mcdns_runtime::{Components, Runtime, RuntimeHandle, Setup, Sockets, open_state};
 use mcdns_serve::{AnswerCheck, Clock, Key, rcode_name};
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 
 use std::{fs, io::Write as _, net::UdpSocket, sync::mpsc, thread};
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 use mcdns_serve::Clock;
 use rstest::rstest;
 

@@ -1,6 +1,6 @@
 //! The settings of discovery: what each source requires, and that none changes before a restart.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::*;

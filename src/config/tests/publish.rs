@@ -1,6 +1,6 @@
 //! Parsing and validation of `publish`.
 
-use mcdns_core::plan::Policy;
+use mcdns_plan::Policy;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_core::units::{ByteSize, TimeSpan};
+use mcdns_model::units::{ByteSize, TimeSpan};
 use proptest::prelude::*;
 use serde_json::{from_value, json};
 

@@ -1,6 +1,7 @@
 //! Dynamic updates and signing in `serve.zones`.
 
-use mcdns_core::{check::FindingCode, dns::RecordType};
+use mcdns_dns::RecordType;
+use mcdns_model::check::FindingCode;
 use rstest::rstest;
 
 use crate::{

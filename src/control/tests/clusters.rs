@@ -10,9 +10,9 @@ use mcdns_control::{
     Leadership, Notice, PublishedZone, Regarding, recorder,
     tokens::{Members, Renewal, SecretRef, TokenError, keep_renewed, renew},
 };
-use mcdns_core::{
+use mcdns_model::{
+    ClusterName, ConditionStatus, NamespacedName, Timestamp,
     health::{Verdict, VerdictCondition},
-    model::{ClusterName, ConditionStatus, NamespacedName, Timestamp},
 };
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};

@@ -5,10 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
 use mcdns_control::{Urgency, WriterOptions, desired::DiscoveredEndpoints};
-use mcdns_core::{
-    discovery::{WorkloadKind, WorkloadRef},
-    model::NamespacedName,
-};
+use mcdns_model::{NamespacedName, WorkloadKind, WorkloadRef};
 use serde_json::json;
 
 use crate::fixture::{ALL, FakeDesired, Fixture, api_server, key, leader};

@@ -19,7 +19,7 @@ use mcdns_control::{
     Desired, Leadership, RecordObjects, Urgency, Warning, WriterHandle, WriterOptions, desired::DiscoveredEndpoints,
     lease::Term, recorder, writer,
 };
-use mcdns_core::model::{NamespacedName, RecordKey, RecordKind, Timestamp};
+use mcdns_model::{NamespacedName, RecordKey, RecordKind, Timestamp};
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, account_resources, host_resources};
 use tokio::{sync::watch, time::Instant};

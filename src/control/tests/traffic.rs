@@ -13,14 +13,11 @@ use mcdns_control::{
     traffic::{self, TrafficObject, TrafficStatus},
     writer,
 };
-use mcdns_core::{
-    check::{Diagnostic, Finding, FindingCode},
-    model::RecordKey,
-};
 use mcdns_engine::{Engine, Options};
 use mcdns_model::{
     ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
-    RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
+    RecordKey, RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
+    check::{Diagnostic, Finding, FindingCode},
     traffic::{Drain, DrainPhase, Policy},
     view::View,
 };
@@ -190,7 +187,7 @@ impl Host {
 
     fn refuse(&self, key: &ObjectKey, field: &str) {
         // The public functions that compute a status take only released diagnostics.
-        let key = mcdns_core::model::ObjectKey::from(key);
+        let key = mcdns_model::ObjectKey::from(key);
         let finding = Finding { field: Some(field.to_owned()), ..Finding::new(FindingCode::WrongObject, "is invalid") };
         self.state().findings.push(Diagnostic { subject: Some(key.into()), ..finding.into() });
         self.touch();

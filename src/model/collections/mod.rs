@@ -9,7 +9,7 @@
 //! | `collect` into a B-tree | [`CollectBTree::collect_btree`] |
 //! | `sort`, `sort_by`, `sort_by_key` | The methods of [`StableSort`] |
 //!
-//! Keep a B-tree where a released signature or an OpenAPI schema has the same type, such as `BTreeSet<OwnerName>`. That
+//! Keep a B-tree where other code or an OpenAPI schema has the same type, such as `BTreeSet<OwnerName>`. That
 //! one is compiled anyway, and needs no conversion.
 
 mod btree;

@@ -1,6 +1,6 @@
 //! Notifications to one secondary, with intervals short enough for tests.
 
-use mcdns_core::dns::Serial;
+use mcdns_dns::Serial;
 use tokio::{net::UdpSocket, time::timeout};
 
 use super::*;

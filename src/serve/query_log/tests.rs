@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc, time::Instant};
 
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 use super::*;
 use crate::{client::Transport, respond::Reply};

@@ -3,7 +3,7 @@
 //! In the test zones, `NAME climb` makes each region or availability zone name of `NAME` that has no records a CNAME to
 //! the next wider name.
 
-use mcdns_core::traffic::Selection;
+use mcdns_model::traffic::Selection;
 use mcdns_serve::{Answer, CookieSecrets, Counters, Policy, Responder, SnapshotStore, Transport};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_core::answer::Snapshot;
+use mcdns_answer::Snapshot;
 use mcdns_serve::{Client, Clock, Condition, CookieSecrets, ListenerOptions, Policy, Responder, Transport};
 use rstest::rstest;
 

@@ -1,6 +1,6 @@
 //! RRsets at the size limit.
 
-use mcdns_core::dns::Rrset;
+use mcdns_dns::Rrset;
 use mcdns_serve::Transport;
 use rstest::rstest;
 

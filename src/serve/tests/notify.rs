@@ -6,10 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_core::{
-    answer::{Patch, Soa, Zone, ZonePatch},
-    dns::Serial,
-};
+use mcdns_answer::{Patch, Zone, ZonePatch};
+use mcdns_dns::{Serial, Soa};
 use mcdns_serve::{
     Algorithm, Client, Key, KeyRing, Listener, NotifyTotals, Policy, PolicyStore, Responder, Secondary, Server,
     SnapshotStore, Transport, ZonePolicy,

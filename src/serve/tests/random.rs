@@ -5,7 +5,7 @@
 //! the next wider name.
 
 use hickory_proto::op::Message;
-use mcdns_core::answer::Snapshot;
+use mcdns_answer::Snapshot;
 use mcdns_serve::{CookieSecrets, Policy, Responder, Transport};
 use proptest::{collection::vec, prelude::*, sample::select};
 

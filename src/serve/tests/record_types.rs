@@ -1,7 +1,7 @@
 //! Compares the names of RR types with those of hickory-proto.
 
 use hickory_proto::rr::RecordType as HickoryType;
-use mcdns_core::dns::RecordType;
+use mcdns_dns::RecordType;
 
 #[test]
 fn every_type_that_hickory_knows_has_the_same_name_here() {

@@ -8,10 +8,8 @@ use hickory_proto::{
     op::{Edns, Message, MessageType, OpCode, Query, ResponseCode},
     rr::{Name, RecordType as Kind},
 };
-use mcdns_core::{
-    answer::{Patch, Snapshot},
-    dns::Serial,
-};
+use mcdns_answer::{Patch, Snapshot};
+use mcdns_dns::Serial;
 use mcdns_serve::{Answer, Client, Clock, ListenerOptions, Policy, Responder, Transport};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
 

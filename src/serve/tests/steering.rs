@@ -16,13 +16,16 @@ use std::{
 };
 
 use hickory_proto::op::{Message, ResponseCode};
-use mcdns_core::{
-    answer::{Snapshot, explain_steering},
+use mcdns_answer::{
+    Snapshot,
     clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
-    dns::{RecordType, Rrset, Serial},
-    traffic::{Affinity, AnswerPool, Location, Selection, Stage, SteeredName},
+    explain_steering,
 };
-use mcdns_model::traffic::{ClientMatch, ClientRule, NameAnswers, RuleAnswer, RuleAnswers};
+use mcdns_dns::{RecordType, Rrset, Serial};
+use mcdns_model::traffic::{
+    Affinity, AnswerPool, ClientMatch, ClientRule, Location, NameAnswers, RuleAnswer, RuleAnswers, Selection, Stage,
+    SteeredName,
+};
 use mcdns_serve::{Client, Counters, Policy, Responder, SnapshotStore, Transport};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
 use proptest::prelude::*;

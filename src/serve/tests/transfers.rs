@@ -12,10 +12,8 @@ use std::{
 };
 
 use hickory_proto::op::Message;
-use mcdns_core::{
-    answer::Entry,
-    dns::{RecordType, Rrset, Serial},
-};
+use mcdns_answer::Entry;
+use mcdns_dns::{RecordType, Rrset, Serial};
 use mcdns_serve::{
     AccessList, Answer, Client, Listener, Policy, PolicyStore, Responder, Server, SnapshotStore, Transport, ZonePolicy,
 };

@@ -9,7 +9,7 @@ use mcdns_answer::{
     Patch, Snapshot,
     clients::{ClientNetwork, ClientOptions},
 };
-use mcdns_core::records::{Engine, Options};
+use mcdns_engine::{Engine, Options};
 use mcdns_model::{
     ObjectKey, Observation, Resource, ResourceKind,
     discovery::{ClusterSetOptions, DiscoveryOptions, ImportedPort, McsFact, SourceKind},

@@ -1,9 +1,7 @@
 //! Tests that a query visits few keys, even if its name has very many keys below it. Each visited key is one step.
 
-use mcdns_core::{
-    answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, QueryName, Records, Verdict},
-    dns::{OwnerName, RecordType, Serial},
-};
+use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, QueryName, Records, Verdict};
+use mcdns_dns::{OwnerName, RecordType, Serial};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
 
 const KEY_COUNT: usize = 100_000;

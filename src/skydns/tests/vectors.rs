@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
-    answer::{Elsewhere, OtherQuestion, OtherZone, Part, QueryName, RecordRef, Records, Verdict},
-    dns::{OwnerName, RecordType, Serial, display_rdata, parse_rdata_text},
-};
+use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone, Part, QueryName, RecordRef, Records, Verdict};
+use mcdns_dns::{OwnerName, RecordType, Serial, display_rdata, parse_rdata_text};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
 
 const VECTORS: &str = include_str!("vectors.txt");

@@ -3,10 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
-use mcdns_core::{
-    dns::OwnerName,
-    model::{ForeignRrset, NamespacedName},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::{ForeignRrset, NamespacedName};
 use rstest::rstest;
 use serde_json::{Value, json};
 use tokio::{

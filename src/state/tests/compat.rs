@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc};
 
-use mcdns_core::model::{Fact, HostAddressesFact, Object, ObjectKey, Observation};
+use mcdns_model::{HostAddressesFact, Object, ObjectKey, Observation, compat::Fact};
 use mcdns_state::{HistoryLimits, StateDirectory};
 
 #[test]

@@ -8,11 +8,9 @@ use std::{
 
 use anyhow::{Context, anyhow, bail, ensure};
 use interop::CoreDns;
-use mcdns_core::{
-    model::Timestamp,
-    plan::{GuardOptions, PlanOptions},
-    records::{EmptyLevels, Engine, Options},
-};
+use mcdns_engine::{EmptyLevels, Engine, Options};
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{
     Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine, battery::Wishes,
 };

@@ -10,7 +10,8 @@ mod skydns;
 use std::net::Ipv4Addr;
 
 use anyhow::anyhow;
-use mcdns_core::{dns::OwnerName, plan::ManagerId};
+use mcdns_dns::OwnerName;
+use mcdns_plan::ManagerId;
 use mcdns_publish::battery::{Wishes, wish};
 use support::federation::APEX;
 

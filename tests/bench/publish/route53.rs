@@ -8,11 +8,9 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{GuardOptions, PlanOptions},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{
     PublishedZone, Publisher, Scope, Step,
     battery::{Wishes, wish},

@@ -4,12 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream::BoxStream};
 use interop::PATIENCE;
-use mcdns_core::{
-    dns::{OwnerName, Serial},
-    plan::{Change, ManagerId},
-};
+use mcdns_dns::{OwnerName, Serial};
 use mcdns_etcd::Etcd;
 use mcdns_etcd_client::{Cluster, Position, Update};
+use mcdns_plan::{Change, ManagerId};
 use mcdns_publish::{Batch, Drift, PublishError, Publisher, battery::wish};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Freshness, Options, Password, State, Tls, User, open};

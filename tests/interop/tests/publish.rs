@@ -10,12 +10,10 @@ use std::{
 
 use hickory_proto::rr::RecordType;
 use interop::{CoreDns, PATIENCE, ask, queries};
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{GuardOptions, ManagerId, PlanOptions},
-    records::{EmptyLevels, Engine, Options},
-};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Engine, Options};
 use mcdns_model::{LoadBalancerItem, Observation, Resource, Timestamp};
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{
     Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine,
     battery::{TestSite, Wishes},

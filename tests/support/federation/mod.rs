@@ -15,7 +15,7 @@ mod observations;
 
 use std::{net::Ipv4Addr, ops::Range, sync::Arc};
 
-use mcdns_core::model::{ClusterName, Timestamp};
+use mcdns_model::{ClusterName, Timestamp};
 use thiserror::Error;
 
 /// Apex of the federation's one zone.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_core::records::{Engine, Options};
+use mcdns_engine::{Engine, Options};
 use mcdns_model::{Resource, ResourceKind, Scope};
 use serde_json::Value;
 

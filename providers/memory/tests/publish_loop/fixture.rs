@@ -7,11 +7,9 @@ use futures::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use mcdns_core::{
-    dns::OwnerName,
-    plan::{CurrentZone, Group, WantedName},
-};
+use mcdns_dns::OwnerName;
 use mcdns_memory::Memory;
+use mcdns_plan::{CurrentZone, Group, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable, WantedSource,
     battery::Wishes,

@@ -16,12 +16,10 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    dns::Rrset,
-    plan::{GuardOptions, PlanOptions, RecordSet},
-    records::ChangedNames,
-};
+use mcdns_dns::Rrset;
+use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
+use mcdns_plan::{GuardOptions, PlanOptions, RecordSet};
 use mcdns_publish::{PublishError, PublishedZone, Reviewed, Timing, ZoneHandle, ZoneReport, battery::wish, start};
 use tokio::sync::{Semaphore, broadcast, watch};
 
@@ -46,7 +44,7 @@ impl Setup {
 
     fn guarded(store: Store, lines: &[&str], guard: GuardOptions) -> Self {
         let (leading, leads) = watch::channel(true);
-        let manager: mcdns_core::plan::ManagerId = "prod".parse().expect("a manager");
+        let manager: mcdns_plan::ManagerId = "prod".parse().expect("a manager");
         let publisher = Arc::new(SlowPublisher {
             memory: Memory::new("memory", manager.clone(), store.clone()),
             read_delay: Mutex::default(),
@@ -622,7 +620,7 @@ async fn the_deletions_of_a_dynamic_update_are_not_held() {
     let setup = Setup::new(&lines(&numbered_records(0)));
     setup.until("in sync", |report| report.in_sync).await;
     setup.source.set_records(&lines(&numbered_records(5)));
-    let cause = mcdns_core::records::Causes::dynamic_update(&apex());
+    let cause = mcdns_engine::Causes::dynamic_update(&apex());
     setup.handle.changed(&names_for(&["n0", "n1", "n2", "n3", "n4"], &cause.into()));
     assert_eq!(setup.until("deleted", |report| report.changes == 15).await.published, 5);
 }

@@ -1,6 +1,6 @@
 //! Tests how the registry determines owners from each format of ownership record.
 
-use mcdns_core::dns::parse_rdata_text;
+use mcdns_dns::parse_rdata_text;
 use rstest::rstest;
 
 use super::*;

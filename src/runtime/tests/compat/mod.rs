@@ -2,13 +2,9 @@
 
 use std::sync::Arc;
 
-use mcdns_core::{
-    check::FindingCode,
-    dns::Serial,
-    model::{HostWord, Observation, RecordKey},
-    records::Options,
-};
-use mcdns_model::{RecordId, ResourceKind};
+use mcdns_dns::Serial;
+use mcdns_engine::Options;
+use mcdns_model::{Observation, RecordId, RecordKey, ResourceKind, check::FindingCode, compat::HostWord};
 use mcdns_runtime::{
     Change, Commit, InitialSync, Input, Overlay, Published, Role, Setup, SourceEvent, SourceId, SourceStatus, State,
     internal,

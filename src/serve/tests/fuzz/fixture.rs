@@ -10,10 +10,8 @@ use std::{
     time::Duration,
 };
 
-use mcdns_core::{
-    answer::{AuthoritativeZone, Patch, Snapshot, ZoneDifference, ZonePatch},
-    dns::{OwnerName, Serial},
-};
+use mcdns_answer::{AuthoritativeZone, Patch, Snapshot, ZoneDifference, ZonePatch};
+use mcdns_dns::{OwnerName, Serial};
 use mcdns_serve::{
     AccessList, AccessRule, Algorithm, Clock, Condition, CookieSecrets, Key, KeyRing, ListenerOptions, Policy,
     Responder, TransferHistory, ZonePolicy,

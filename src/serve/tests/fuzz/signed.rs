@@ -9,10 +9,8 @@ use hickory_proto::{
     op::{Message, OpCode, ResponseCode},
     rr::{DNSClass, Record, RecordData as _, RecordType as Type},
 };
-use mcdns_core::{
-    answer::{Signers, Snapshot, ZoneSigner},
-    dns::{OwnerName, RecordType, Rrset, Ttl},
-};
+use mcdns_answer::{Signers, Snapshot, ZoneSigner};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_serve::{Answer, Responder, Transport};
 use sha2::{Digest as _, Sha512};
 

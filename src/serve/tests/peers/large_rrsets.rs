@@ -2,7 +2,8 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use mcdns_core::{answer::Entry, dns::Rrset};
+use mcdns_answer::Entry;
+use mcdns_dns::Rrset;
 use mcdns_serve::{Algorithm, CookieSecrets, Key, KeyRing, Listener, Policy, PolicyStore, Server, SnapshotStore};
 use rstest::rstest;
 use support::process::{run, tool};

@@ -12,10 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_core::{
-    answer::Entry,
-    dns::{RecordType, Rrset},
-};
+use mcdns_answer::Entry;
+use mcdns_dns::{RecordType, Rrset};
 use mcdns_serve::{
     AccessList, Algorithm, Key, KeyRing, Listener, Policy, PolicyStore, Secondary, Server, SnapshotStore, ZonePolicy,
 };

@@ -12,10 +12,8 @@ use hickory_proto::{
     op::Message,
     rr::{RData, Record},
 };
-use mcdns_core::{
-    answer::{Entry, Levels, Patch, Snapshot, Soa, ZonePatch},
-    dns::{OwnerName, RecordType, Rrset, Serial, parse_rdata_text},
-};
+use mcdns_answer::{Entry, Levels, Patch, Snapshot, ZonePatch};
+use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa, parse_rdata_text};
 use mcdns_serve::{Answer, Client, Policy, Reply, Responder, Transport};
 
 /// Data by type.

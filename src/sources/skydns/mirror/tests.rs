@@ -1,7 +1,9 @@
 //! Tests of the in-memory copy of the SkyDNS keys: serials, findings, etcd leases, and the *hold* that keeps serving a
 //! zone's keys after all of them were deleted at once.
 
-use mcdns_core::{answer::OtherZone as _, check::FindingCode, dns::Serial};
+use mcdns_answer::OtherZone as _;
+use mcdns_dns::Serial;
+use mcdns_model::check::FindingCode;
 use mcdns_skydns::{LeaseLimits, Prefix, Revision};
 
 use crate::skydns::{

@@ -6,16 +6,15 @@ use std::{
     time::Duration,
 };
 
+use mcdns_answer::Zone;
 use mcdns_api::{Standing, StandingKey};
-use mcdns_core::{
-    answer::Zone,
-    discovery::DiscoveryOptions,
-    dns::{RecordType, display_rdata},
-    health::{Health, Verdict},
-    records::{self, Engine},
-};
+use mcdns_dns::{RecordType, display_rdata};
+use mcdns_engine::Engine;
 use mcdns_model::{
-    ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp, collections::SortedMap,
+    ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
+    collections::SortedMap,
+    discovery::DiscoveryOptions,
+    health::{Health, Verdict},
 };
 use mcdns_sources::{
     internal::KubernetesBatch,
@@ -105,7 +104,7 @@ impl Federation {
         kubernetes.recover(known.clone());
         let (sender, batches) = mpsc::channel(1);
         let handle = kubernetes.start(sender);
-        let mut engine = Engine::new(records::Options::default()).with_discovery(self.discovery.clone());
+        let mut engine = Engine::new(mcdns_engine::Options::default()).with_discovery(self.discovery.clone());
         let observe = |(key, object): &(ObjectKey, Arc<Object>)| Observation {
             key: key.clone(),
             object: Some(Arc::clone(object)),

@@ -3,9 +3,10 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use mcdns_core::{
+use mcdns_model::{
+    Object, ObjectKey, Observation, Routing, Scope,
+    compat::{Extension, ExtensionKind, Fact, Kind, unpack_endpoints},
     health::Health,
-    model::{Extension, ExtensionKind, Fact, Kind, Object, ObjectKey, Observation, Routing, Scope, unpack_endpoints},
     traffic::Drain,
 };
 use mcdns_sources::{

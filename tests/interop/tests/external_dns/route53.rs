@@ -7,11 +7,9 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use mcdns_core::{
-    dns::OwnerName,
-    model::Timestamp,
-    plan::{GuardOptions, ManagerId, PlanOptions, SkipReason},
-};
+use mcdns_dns::OwnerName;
+use mcdns_model::Timestamp;
+use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, SkipReason};
 use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
 use serde_json::{Value, json};
 use support::{

@@ -1,6 +1,7 @@
 //! Tests that a Domain's rules about which namespace may use which DNS name apply to discovered names.
 
-use mcdns_core::{discovery::SourceKind, records::DeletionGuard};
+use mcdns_engine::DeletionGuard;
+use mcdns_model::discovery::SourceKind;
 
 use super::fixture::Files;
 

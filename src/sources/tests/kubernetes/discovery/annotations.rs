@@ -1,9 +1,9 @@
 //! Tests the discovery source `annotations`, which reads external-dns annotations on Services and Ingresses.
 
-use mcdns_core::{
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    LabelOperator, LabelRequirement, LabelSelector,
     discovery::{DiscoveryOptions, SourceKind},
-    dns::OwnerName,
-    model::{LabelOperator, LabelRequirement, LabelSelector},
 };
 use rstest::rstest;
 

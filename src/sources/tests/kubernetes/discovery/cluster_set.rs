@@ -1,12 +1,12 @@
 //! Tests the discovery source `clusterSet`, which serves `clusterset.local` from Multi-Cluster Services (MCS)
 //! ServiceImports.
 
-use mcdns_core::{
-    answer::{Negative, Outcome, QueryName},
+use mcdns_answer::{
+    Negative, Outcome, QueryName,
     clients::{ClientNetwork, ClientOptions},
-    discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind},
-    dns::{OwnerName, display_rdata},
 };
+use mcdns_dns::{OwnerName, display_rdata};
+use mcdns_model::discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind};
 use proptest::prelude::*;
 use rstest::rstest;
 

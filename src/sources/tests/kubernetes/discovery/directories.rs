@@ -1,6 +1,6 @@
 //! Tests the findings about mistakes in the manifest files from which names are discovered.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::fixture::{Files, slice};

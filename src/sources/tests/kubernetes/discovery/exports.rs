@@ -1,6 +1,6 @@
 //! Tests the discovery source `serviceExports`, which publishes the Services that have an MCS ServiceExport.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 
 use super::fixture::{Files, service, slice};
 

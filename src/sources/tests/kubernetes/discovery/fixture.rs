@@ -7,16 +7,18 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
-use mcdns_core::{
-    answer::{Chooser, Chosen, QueryName, Requester},
+use mcdns_answer::{
+    Chooser, Chosen, QueryName, Requester,
     clients::{ClientMap, ClientNetwork, ClientOptions},
-    discovery::{DiscoveryOptions, SourceKind},
-    dns::{OwnerName, RecordType},
-    model::Timestamp,
-    records::{Engine, Options},
 };
-use mcdns_engine::Memory;
-use mcdns_model::{collections::SortedSet, view::View};
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_engine::{Engine, Memory, Options};
+use mcdns_model::{
+    Timestamp,
+    collections::SortedSet,
+    discovery::{DiscoveryOptions, SourceKind},
+    view::View,
+};
 use mcdns_sources::directory::{self, Directory};
 use tempfile::TempDir;
 

@@ -1,6 +1,7 @@
 //! Tests the discovery source `flomesh`, which reads the multi-cluster objects of Flomesh (FSM and ErieCanal).
 
-use mcdns_core::{discovery::SourceKind, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::{

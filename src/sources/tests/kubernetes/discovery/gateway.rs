@@ -4,7 +4,7 @@ mod controllers;
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{check::Finding, discovery::SourceKind};
+use mcdns_model::{check::Finding, discovery::SourceKind};
 use proptest::{prelude::*, sample::Index};
 use rstest::rstest;
 

@@ -1,6 +1,6 @@
 //! Tests the deletion guard for objects that names depend on, such as Gateways, Nodes and policies.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 
 use super::{annotations::node, fixture::Files};
 

@@ -1,7 +1,8 @@
 //! Tests the readiness of *hops*, the proxies between a load balancer and the application. Also tests that an address
 //! stays for a grace period after it disappears from an object's status.
 
-use mcdns_core::{discovery::SourceKind, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::{

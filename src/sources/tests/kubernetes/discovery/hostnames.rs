@@ -2,13 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_core::{
-    discovery::{SourceKind, WorkloadKind, WorkloadRef},
-    model::NamespacedName,
-};
 use mcdns_model::{
-    ResourceKind, Scope,
+    NamespacedName, ResourceKind, Scope, WorkloadKind, WorkloadRef,
     check::{Reason, Severity},
+    discovery::SourceKind,
     report::{ListId, Shard, SiteReport, Substitution},
 };
 use rstest::rstest;

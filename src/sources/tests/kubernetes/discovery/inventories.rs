@@ -105,7 +105,7 @@ async fn a_duplicate_is_ignored_until_the_other_member_leaves() {
     federation.host.put(secret("twin", &[]));
     federation.host.put(secret("alias", &[("server", "https://us.example:6443/")]));
     let mut observer = federation.observe();
-    let is_duplicate = |finding: &&mcdns_core::check::Finding| finding.message.contains("already the member us");
+    let is_duplicate = |finding: &&mcdns_model::check::Finding| finding.message.contains("already the member us");
     let report =
         observer.report("both are recognised", |report| report.findings.iter().filter(is_duplicate).count() == 2).await;
     assert_eq!(report.members.len(), 1);
@@ -121,7 +121,7 @@ async fn a_cluster_that_was_joined_twice_gets_a_finding() {
         member.put_yaml("{apiVersion: v1, kind: Namespace, metadata: {name: kube-system, uid: same}}");
     }
     let mut observer = federation.observe();
-    let is_twin = |finding: &mcdns_core::check::Finding| finding.message.contains("the same cluster as ohio-1");
+    let is_twin = |finding: &mcdns_model::check::Finding| finding.message.contains("the same cluster as ohio-1");
     let report = observer.report("the finding", |report| report.findings.iter().any(is_twin)).await;
     assert_eq!(report.members.len(), 2);
     federation.host.delete("kubefedclusters", SYSTEM, "ohio-2");

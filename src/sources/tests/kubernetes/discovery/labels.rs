@@ -1,7 +1,8 @@
 //! Tests the discovery source `labels`, which publishes Services and Ingresses that have the label `mcdns.io/publish`.
 //! A Service has a name at each *level*: global, region and availability zone.
 
-use mcdns_core::{discovery::SourceKind, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::discovery::SourceKind;
 
 use super::fixture::{Files, slice};
 

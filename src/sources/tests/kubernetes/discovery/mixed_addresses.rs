@@ -1,7 +1,6 @@
 //! Tests one object that has a public load balancer in one cluster and an internal one in another.
 
-use mcdns_core::discovery::SourceKind;
-use mcdns_model::{check::Severity, view::View};
+use mcdns_model::{check::Severity, discovery::SourceKind, view::View};
 use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
 

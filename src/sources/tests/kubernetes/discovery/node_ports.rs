@@ -1,6 +1,6 @@
 //! Tests which nodes the annotated name of a `NodePort` Service gets.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Tests routes whose target is a host name in a zone that mcdns itself serves.
 
-use mcdns_core::dns::{OwnerName, display_rdata};
+use mcdns_dns::{OwnerName, display_rdata};
 use proptest::prelude::*;
 use rstest::rstest;
 

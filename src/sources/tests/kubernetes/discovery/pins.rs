@@ -1,6 +1,6 @@
 //! Tests a pin of a labelled Service that also has a host name.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 use serde_json::json;
 

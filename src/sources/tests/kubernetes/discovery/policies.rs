@@ -1,11 +1,11 @@
 //! Policies, drains, DNSEndpoints, findings and explanations of discovered names.
 
-use mcdns_core::{
-    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates},
-    discovery::{DiscoveryOptions, SourceKind, WorkloadKind, WorkloadRef},
-    dns::OwnerName,
-    model::NamespacedName,
-    records::SimulatedOutcome,
+use mcdns_answer::clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates};
+use mcdns_dns::OwnerName;
+use mcdns_engine::SimulatedOutcome;
+use mcdns_model::{
+    NamespacedName, WorkloadKind, WorkloadRef,
+    discovery::{DiscoveryOptions, SourceKind},
 };
 
 use super::fixture::{Files, slice};

@@ -2,19 +2,16 @@
 
 use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
-use mcdns_core::{
-    discovery::SourceKind,
-    dns::{OwnerName, RecordType},
-    plan::WantedName,
-};
+use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{NameAnnotations, Scenario, ServedView, SimulatedOutcome, Simulator, WorkloadState};
 use mcdns_model::{
     ResourceKind, Scope,
     check::{Reason, Severity},
-    discovery::Annotated,
+    discovery::{Annotated, SourceKind},
     report::{Entry, ListId, Shard, SiteReport, Substitution},
     traffic::{AddressVerdict, ProbeResult},
 };
+use mcdns_plan::WantedName;
 use rstest::rstest;
 
 use super::{

@@ -1,6 +1,6 @@
 //! Tests the replacement of a load balancer by another whose host name does not resolve yet.
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use rstest::rstest;
 
 use super::{

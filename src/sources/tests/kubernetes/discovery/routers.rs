@@ -1,6 +1,6 @@
 //! Tests the discovery sources for the routes of Istio, OpenShift and Traefik.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use proptest::prelude::*;
 use rstest::rstest;
 

@@ -6,13 +6,11 @@ mod moves;
 
 use std::collections::BTreeMap;
 
-use mcdns_core::{
-    discovery::SourceKind,
-    dns::{OwnerName, display_rdata},
-};
+use mcdns_dns::{OwnerName, display_rdata};
 use mcdns_engine::HolderRole;
 use mcdns_model::{
     ResourceKind, Scope,
+    discovery::SourceKind,
     report::{ListId, Substitution},
     traffic::Drain,
 };

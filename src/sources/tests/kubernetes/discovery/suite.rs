@@ -12,11 +12,12 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use mcdns_core::{
+use mcdns_dns::OwnerName;
+use mcdns_model::{
+    Object, ObjectKey,
+    collections::SortedSet,
     discovery::{ClusterSetOptions, DiscoveryOptions, KarmadaMembers},
-    dns::OwnerName,
 };
-use mcdns_model::{Object, ObjectKey, collections::SortedSet};
 use rstest::rstest;
 use serde_json::json;
 use support::api_server::{ApiServer, Fault};
@@ -61,7 +62,7 @@ async fn no_ready_pod(clusters: Clusters) {
         until_problem(&mut observer, "no endpoint is ready").await;
         let name = OwnerName::parse(&clusters.name("web")).expect("a name");
         let explanation = format!("{:?}", observer.engine.explain(&name));
-        let is_route = mcdns_core::discovery::SourceKind::ROUTES.contains(&clusters.fixture.source);
+        let is_route = mcdns_model::discovery::SourceKind::ROUTES.contains(&clusters.fixture.source);
         assert!(
             explanation.contains(if is_route { "0 of 2 backend endpoints" } else { "no endpoint is ready (0 of 2)" }),
             "{explanation}"

@@ -1,6 +1,7 @@
 //! Tests the annotation `mcdns.io/view`, which limits an object's names to some split-horizon views.
 
-use mcdns_core::{discovery::SourceKind, dns::OwnerName};
+use mcdns_dns::OwnerName;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::{

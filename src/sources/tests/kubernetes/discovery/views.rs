@@ -3,13 +3,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_core::{
-    discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind},
-    dns::{OwnerName, display_rdata},
-    records::{NameServer, Options, ZoneOptions},
-};
+use mcdns_dns::{OwnerName, display_rdata};
+use mcdns_engine::{NameServer, Options, ZoneOptions};
 use mcdns_model::{
     HostAddressesFact, NamespacedName, Object, Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
+    discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind},
     steering::Target,
     traffic::{AddressVerdict, ProbeResult},
     view::View,

@@ -1,6 +1,6 @@
 //! Tests a host with public and internal load balancers, when one of them loses its addresses.
 
-use mcdns_core::dns::OwnerName;
+use mcdns_dns::OwnerName;
 use mcdns_engine::Remote;
 use mcdns_model::{
     ResourceKind, Scope,

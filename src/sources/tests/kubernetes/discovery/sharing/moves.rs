@@ -1,6 +1,6 @@
 //! Tests objects of one namespace that have different load balancers for a host.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use rstest::rstest;
 
 use super::{

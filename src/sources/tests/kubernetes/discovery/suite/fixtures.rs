@@ -1,6 +1,6 @@
 //! For each discovery source, the smallest set of Kubernetes objects that produces a DNS name.
 
-use mcdns_core::discovery::SourceKind;
+use mcdns_model::discovery::SourceKind;
 use support::api_server::Resource;
 
 /// The manifests for one source. The tests replace the placeholders `NAME` and `ADDRESS` in them.
