@@ -7,18 +7,10 @@
 pub mod args;
 #[path = "cli/commands/mod.rs"]
 pub mod commands;
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-#[path = "cli/compat.rs"]
-mod compat;
 #[path = "cli/output.rs"]
 pub mod output;
 #[path = "cli/telemetry/mod.rs"]
 pub mod telemetry;
 
+pub use args::command_line::CommandLine;
 pub use mcdns_config as settings;
-
-/// The successors of released items, for the binary. They are no interface.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::args::command_line::CommandLine;
-}

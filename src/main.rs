@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Parser as _;
-use mcdns::internal::CommandLine;
+use mcdns::CommandLine;
 
 /// Keeps about a quarter less memory than that of glibc after 10,000 records were read by many threads. Its settings are in
 /// `allocator/options.c`.

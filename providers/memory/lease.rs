@@ -13,7 +13,6 @@ use crate::{Inner, Memory, Store, put};
 impl Store {
     /// The lease of a zone for the mcdns installation with the ID `manager`; `None` if it is missing or cannot be
     /// parsed.
-    #[doc(hidden)]
     pub fn lease(&self, manager: &ManagerId, apex: &OwnerName) -> Option<LeaseRecord> {
         LeaseRecord::parse(&self.lock().lease(manager, apex).ok()??)
     }

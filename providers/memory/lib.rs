@@ -142,7 +142,6 @@ impl Memory {
 
     /// Simulates a process that freezes between checking its leadership and writing. Batches wait at that point until
     /// the returned guard is dropped.
-    #[doc(hidden)]
     pub fn pause(&self) -> Option<futures::lock::OwnedMutexGuard<()>> {
         self.pause_lock.try_lock_owned()
     }

@@ -4,8 +4,6 @@
 //! records, provided that they are unchanged. With linked sites, the *publishing lease* must be unchanged too: a TXT
 //! record that says which site may write. The second message has only prerequisites, and verifies the result, because
 //! servers ignore some records and still answer NOERROR.
-//!
-//! This crate is internal to mcdns and has no stable API.
 
 mod apply;
 mod child_zones;

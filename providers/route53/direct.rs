@@ -1,4 +1,4 @@
-//! Access to a hosted zone without ownership records or plans, for `cargo xtask aws`. This module has no stable API.
+//! Access to a hosted zone without ownership records or plans, for `cargo xtask aws`.
 
 use std::{fmt, sync::Arc, time::Duration};
 

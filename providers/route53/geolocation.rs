@@ -12,8 +12,6 @@
 //! If the set of a location is missing or unhealthy, Route 53 uses that of the next larger area, and finally `*`. That
 //! is `whenDown: Leave`. For `Stay`, the set must always exist and must never count as unhealthy.
 
-#![allow(deprecated, reason = "publishers receive the released spec")]
-
 use std::collections::BTreeSet;
 
 use mcdns_dns::RecordType;

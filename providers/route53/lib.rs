@@ -41,7 +41,6 @@ mod batch;
 mod checks;
 mod client;
 mod credentials;
-#[doc(hidden)]
 pub mod direct;
 mod error;
 mod geolocation;

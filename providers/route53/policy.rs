@@ -13,8 +13,6 @@
 //! and publishes the result, while the other levels stay native. For example, weights still apply when the quota of
 //! health checks is used up; otherwise a canary would get half of the traffic.
 
-#![allow(deprecated, reason = "publishers receive the released spec")]
-
 use std::{borrow::Cow, collections::BTreeSet, net::IpAddr};
 
 use aws_sdk_route53::types::ResourceRecordSetRegion;
@@ -23,9 +21,8 @@ use mcdns_engine::{NamePolicy, RoutedPool};
 use mcdns_model::{
     check::shorten,
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    compat::HealthCheck,
     steering::ClusterTarget,
-    traffic::{AddedField, Affinity},
+    traffic::{AddedField, Affinity, CheckPolicy},
 };
 use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
 use mcdns_publish::RoutedName;
@@ -66,7 +63,7 @@ pub(crate) enum Method {
 pub(crate) struct PublishedPools<'a> {
     pub pools: Cow<'a, [RoutedPool]>,
     /// The check that Route 53 is to run.
-    pub check: Option<&'a HealthCheck>,
+    pub check: Option<&'a CheckPolicy>,
 }
 
 /// Builds the sets for one list of pools.
@@ -75,7 +72,7 @@ pub(crate) struct Builder<'a> {
     wanted: &'a WantedName,
     policy: &'a NamePolicy,
     /// The check that Route 53 is to run.
-    check: Option<&'a HealthCheck>,
+    check: Option<&'a CheckPolicy>,
     record_type: RecordType,
     /// Whether the sets express routing that plain records cannot.
     is_routed: bool,
@@ -137,7 +134,7 @@ impl Translator<'_> {
         let mut native = Native::default();
         let Some(policy) = name.policy.as_deref() else { return native };
         if !has_only_pools(name) {
-            native.limitations.extend(policy.spec.static_limitation());
+            native.limitations.extend(policy.spec.selection_limitation());
             if name.wanted.rrset(RecordType::CNAME).is_some() {
                 native.limitations.extend(self.missing_managed_checks(name));
             }
@@ -202,7 +199,7 @@ impl Translator<'_> {
 
     /// The pools to publish with Route 53 health checks. Route 53 treats a new check as healthy, so a target that fails
     /// mcdns's own probe is included only if its Route 53 check already exists.
-    fn candidates(&self, owner: &OwnerName, policy: &NamePolicy, check: &HealthCheck) -> Vec<RoutedPool> {
+    fn candidates(&self, owner: &OwnerName, policy: &NamePolicy, check: &CheckPolicy) -> Vec<RoutedPool> {
         let mut pools = policy.candidates.clone();
         let Some(existing) = self.checks else { return pools };
         let passing: SortedSet<_> =
@@ -251,7 +248,7 @@ impl<'a> Builder<'a> {
         translator: &'a Translator<'a>,
         wanted: &'a WantedName,
         policy: &'a NamePolicy,
-        check: Option<&'a HealthCheck>,
+        check: Option<&'a CheckPolicy>,
     ) -> Self {
         Self {
             translator,

@@ -176,7 +176,6 @@ pub fn overlap(one: &Value, other: &Value) -> Overlap {
 }
 
 /// Whether two valid sections may choose the same hosted zone for an apex.
-#[doc(hidden)]
 pub fn may_share_zone(one: &Value, other: &Value) -> bool {
     let (Ok(one), Ok(other)) = (Settings::read(one), Settings::read(other)) else { return false };
     let (ids, other_ids) = (&one.zone_ids, &other.zone_ids);

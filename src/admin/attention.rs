@@ -8,7 +8,7 @@ use mcdns_model::{
     check::{Cause, FindingCode, Reason, Severity},
     collections::{SortedMap, StableSort as _},
 };
-use mcdns_runtime::internal::{Audience, Extent, MAX_CONSEQUENCES, Problem, ProblemList, Root, Topic};
+use mcdns_runtime::{Audience, Extent, MAX_CONSEQUENCES, Problem, ProblemList, Root, Topic};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -23,7 +23,6 @@ const MAX_OF_A_KIND: usize = 5;
 
 /// Something that an operator should look at.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Attention {
     /// How serious it is.
     pub severity: Severity,

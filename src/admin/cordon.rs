@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{ClusterState, Engine, Update};
 use mcdns_model::check::{OneLine, shorten};
-use mcdns_runtime::{internal::Input, now, plural};
+use mcdns_runtime::{Input, now, plural};
 use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -24,7 +24,6 @@ use crate::{
 /// The result of a cordon or an uncordon.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct CordonResponse {
     /// Where it is in effect.
     pub scope: Scope,
@@ -48,7 +47,6 @@ impl CordonResponse {
 }
 
 /// Returns the names that an update of the engine has left without an address in some view, and those views.
-#[doc(hidden)]
 pub fn emptied(engine: &Engine, update: &Update) -> (Vec<OwnerName>, Vec<String>) {
     let affected = engine.served().filter(|view| !view.names_emptied_by(update).is_empty());
     (
@@ -58,7 +56,6 @@ pub fn emptied(engine: &Engine, update: &Update) -> (Vec<OwnerName>, Vec<String>
 }
 
 /// Returns the warning about what [`emptied`] has found.
-#[doc(hidden)]
 pub fn warning(cluster: &str, names: &[OwnerName], views: &[String]) -> Option<String> {
     let warning = mcdns_control::cordon::warning(cluster, &names.iter().collect::<Vec<_>>())?;
     Some(if views.is_empty() {

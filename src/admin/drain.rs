@@ -17,9 +17,9 @@ use mcdns_model::{
     traffic::{Drain, DrainPhase, DrainStatus},
     units::TimeSpan,
 };
-use mcdns_runtime::{internal::Input, now};
+use mcdns_runtime::{Input, now};
 use mcdns_sites::Sites;
-use mcdns_sources::internal::validate_drain;
+use mcdns_sources::validate_drain;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -273,7 +273,6 @@ impl DrainRequest {
 
     /// Returns the request with its `records` as a Drain has them. If a drain of the cluster has an entry for the same
     /// workloads, its spelling is used, so that the request finds that drain.
-    #[doc(hidden)]
     #[must_use]
     pub fn resolved(&self, cluster: &str, engine: &Engine) -> Self {
         let drains = DrainSummary::all(engine, None).into_iter().filter(|drain| *drain.cluster == *cluster);
@@ -306,7 +305,6 @@ impl DrainRequest {
     }
 
     /// Selects among the `stored` drains of the host and those of linked sites. Also returns the orders that remove them.
-    #[doc(hidden)]
     pub fn select_at_sites(
         &self,
         cluster: &str,

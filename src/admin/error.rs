@@ -19,7 +19,6 @@ pub(crate) type Result<T> = std::result::Result<T, ApiError>;
 
 /// The body of every response with a 4xx or 5xx status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ApiError {
     #[serde(skip)]
     pub(crate) status: StatusCode,

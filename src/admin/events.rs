@@ -19,7 +19,7 @@ use axum::{
 };
 use futures::{StreamExt as _, stream};
 use mcdns_dns::OwnerName;
-use mcdns_runtime::internal::Commit;
+use mcdns_runtime::Commit;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{
@@ -49,7 +49,6 @@ const LIFETIME: Duration = Duration::from_mins(10);
 
 /// The data of an event `change`. Without names, something else has changed, such as a cluster, a drain or a finding.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ChangeEvent {
     // The generation is the version number of the served snapshot of all zones.
     /// The generation that is served.

@@ -17,8 +17,6 @@ use mcdns_state::Change;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::{Explained, explained, with_answers};
 use crate::{
     Admin,
     answer::answer,
@@ -33,8 +31,6 @@ use crate::{
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Explained)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct ExplainedName {
     /// The view that is explained. Absent without views.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -145,7 +141,6 @@ impl From<&Change> for Changed {
 }
 
 /// Calls `explain` with the view that is named or that the client selects, or else with every view.
-#[doc(hidden)]
 pub fn in_views(
     engine: &Engine,
     view: Option<&str>,
@@ -170,7 +165,6 @@ pub fn in_views(
 ///
 /// With `knows_zones`, a snapshot without zones means that there are none. Otherwise the server is still waiting for
 /// them, and answers as one that is not ready.
-#[doc(hidden)]
 pub fn add_answers<'d>(
     Question { name, record_type, client }: Question<'_>,
     view: &ServedView<'_>,

@@ -5,7 +5,7 @@ use mcdns_model::{
     check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity},
     collections::StableSort as _,
 };
-use mcdns_runtime::internal::Problem;
+use mcdns_runtime::Problem;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -15,7 +15,7 @@ use mcdns_model::{
     traffic::{PoolState, Wording},
     units::clock_time,
 };
-use mcdns_runtime::internal::{Audience, Problem, ProblemList, TOGETHER_MILLIS};
+use mcdns_runtime::{Audience, Problem, ProblemList, TOGETHER_MILLIS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -28,7 +28,6 @@ use crate::{
 // "Hosts" are host names here.
 /// The number of workloads in each state. A workload with several hosts or views counts once, by the worst of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct WorkloadCounts {
     /// No healthy pool serves them.
     pub down: usize,
@@ -43,7 +42,6 @@ pub struct WorkloadCounts {
 /// One outage, and what it does to the workloads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Impact {
     /// An error if a cluster or a workload is down.
     pub severity: Severity,
@@ -131,7 +129,6 @@ impl WorkloadCounts {
     }
 
     /// Each state with its label and its count.
-    #[doc(hidden)]
     pub fn by_state(self) -> impl Iterator<Item = (WorkloadState, &'static str, usize)> {
         let counts = [self.down, self.reduced, self.healthy, self.unknown];
         STATES.into_iter().zip(counts).map(|((state, label), count)| (state, label, count))

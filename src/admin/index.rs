@@ -16,10 +16,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, StableSort as _},
     view::View,
 };
-use mcdns_runtime::{
-    State,
-    internal::{Commit, Problem, ProblemList},
-};
+use mcdns_runtime::{Commit, Problem, ProblemList, State};
 use tokio::sync::MutexGuard;
 
 use crate::{

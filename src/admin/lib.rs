@@ -12,17 +12,12 @@
 //! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. The *unversioned*
 //! routes are those outside `/api/v1` and the console, such as `/explain`.
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
 mod access;
-#[doc(hidden)]
 pub mod advice;
 pub mod answer;
 mod api;
 mod attention;
 pub mod authority_metrics;
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 mod console;
 pub mod cordon;
 pub mod drain;
@@ -38,7 +33,6 @@ mod index;
 mod metrics;
 mod monitor;
 pub mod names;
-#[doc(hidden)]
 pub mod objects;
 pub mod overview;
 mod paging;
@@ -80,37 +74,27 @@ use futures::future::BoxFuture;
 use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
 use mcdns_publish::{Destination, PublisherViews};
-use mcdns_runtime::{
-    RuntimeHandle, State, faults,
-    internal::{Commit, OpenState, Subscriber},
-};
+use mcdns_runtime::{Commit, OpenState, RuntimeHandle, State, Subscriber, faults};
 use mcdns_serve::{CertificateFiles, Server};
 use mcdns_sources::skydns::Releases;
 use tokio::sync::{Semaphore, oneshot, watch};
 
 pub use access::Access;
+pub use access::STATED_USER_HEADER;
 pub use error::ApiError;
+pub use estimate::describe_estimates;
 pub use families::{Buckets, Families, Family};
+pub use findings::ReportedFinding;
+pub use impact::{PARTLY_DOWN, state_label};
 pub use metrics::Metrics;
 pub use paging::Page;
 pub use scope::Scope;
+pub use selector::Selector;
+pub use site_metrics::collect_sites;
+pub use sites::{SiteContact, SitePublisher, SiteSummary, Topology};
+pub use timeline::{EntryKind, TimelineItem, TimelinePage};
 use traffic_metrics::TrafficMetrics;
-
-/// Items for the other crates of mcdns. They are not part of the stable API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::{
-        access::STATED_USER_HEADER,
-        estimate::describe_estimates,
-        findings::ReportedFinding,
-        impact::{PARTLY_DOWN, state_label},
-        selector::Selector,
-        site_metrics::collect_sites,
-        sites::{SiteContact, SitePublisher, SiteSummary, Topology},
-        timeline::{EntryKind, TimelineItem, TimelinePage},
-        views::{ViewSummary, select_view},
-    };
-}
+pub use views::{ViewSummary, select_view};
 
 /// The state that the handlers of the admin port share.
 pub struct Admin {
@@ -130,15 +114,12 @@ pub struct Admin {
     /// The time that probes take to make a failed member unready, for simulations.
     pub until_unready: Duration,
     /// The timeout of the probe that follows a member's failed check, for simulations. `None` if there is no such probe.
-    #[doc(hidden)]
     pub probe_timeout: Option<Duration>,
     /// The entries of `publish.to`, for the estimates of simulations.
     pub destinations: Vec<Destination>,
     /// The view that each publisher writes.
-    #[doc(hidden)]
     pub publisher_views: PublisherViews,
     /// Explains the objects that no source selects.
-    #[doc(hidden)]
     pub selection: objects::Selection,
 
     /// Where the port listens, once it is open.
@@ -187,7 +168,6 @@ impl Admin {
 
     /// Restores the timeline of incidents from the state directory, and removes its stored values (`notes`) from the
     /// recovered state.
-    #[doc(hidden)]
     pub fn restore_timeline(&mut self, (_, recovered): &mut OpenState) {
         let mut monitor = self.monitor();
         monitor.timeline = timeline::Timeline::restore(&mut recovered.notes);

@@ -34,7 +34,6 @@ const RECENT_CHANGES: usize = 20;
 /// A global name, a host, an alias or a name with static records. A level is listed only if `q` has its full name, with
 /// its own shares and the state of its record.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct NameSummary {
     /// The name.
     pub name: String,
@@ -66,7 +65,6 @@ pub struct NameSummary {
 
 /// One cluster, external target or record set of a name.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PoolSummary {
     /// Its name.
     pub name: String,
@@ -84,7 +82,6 @@ pub struct PoolSummary {
 
 impl NameSummary {
     /// Returns the most detailed list of pools.
-    #[doc(hidden)]
     pub fn detailed_pools(&self) -> &[PoolSummary] {
         if self.pools_by_set.is_empty() { &self.pools } else { &self.pools_by_set }
     }
@@ -92,13 +89,11 @@ impl NameSummary {
 
 impl PoolSummary {
     /// Names it for people.
-    #[doc(hidden)]
     pub fn label(&self) -> String {
         mcdns_model::traffic::pool_label(&self.name, self.set.as_deref())
     }
 
     /// What follows its name in a list of pools: its `share` as text, and whether it fails.
-    #[doc(hidden)]
     pub fn describe(&self, share: &str) -> String {
         match (self.down, self.share > 0.0) {
             _ if self.passes_check => format!("{share} (passes its check)"),
@@ -111,7 +106,6 @@ impl PoolSummary {
 
 /// Everything about one name.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct NameDetail {
     /// What a client gets for A, AAAA and every other type that the name has.
     pub answers: Vec<Answered>,
@@ -135,7 +129,6 @@ pub struct NameDetail {
 
 /// The answers at a name in one view.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ViewAnswers {
     /// The view.
     pub view: String,

@@ -17,10 +17,7 @@ use mcdns_model::{
     collections::CollectBTree as _,
     health::Health,
 };
-use mcdns_runtime::{
-    SourceId,
-    internal::{Problem, mark_repeats},
-};
+use mcdns_runtime::{Problem, SourceId, mark_repeats};
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::Semaphore,
@@ -45,7 +42,6 @@ const READ_TIME: Duration = Duration::from_secs(5);
 
 /// What mcdns makes of one Service, Ingress or route.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ExplainedObject {
     /// `Kind namespace/name`.
     pub object: String,
@@ -64,7 +60,6 @@ pub struct ExplainedObject {
 
 /// The object in one cluster.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ObjectInCluster {
     /// The cluster.
     pub cluster: String,
@@ -78,7 +73,6 @@ pub struct ObjectInCluster {
 
 /// One name of the object.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ObjectName {
     /// The name.
     #[schema(value_type = String)]
@@ -105,7 +99,7 @@ pub fn parse_kind(text: &str) -> Option<WorkloadKind> {
     };
     let is_named =
         |kind: &WorkloadKind| matches!(text.strip_prefix(&kind.as_str().to_ascii_lowercase()), Some("" | "s"));
-    WorkloadKind::KNOWN.iter().copied().find(is_named)
+    WorkloadKind::ALL.iter().copied().find(is_named)
 }
 
 /// Validates the kind, namespace and name of an object.
@@ -113,7 +107,7 @@ pub fn parse_workload(kind: &str, namespace: &str, name: &str) -> Result<Workloa
     let invalid = |text: &str, what| {
         ApiError::new(StatusCode::BAD_REQUEST, format!("`{}` is not a valid {what}", shorten(text))).about(what)
     };
-    let kinds = || WorkloadKind::KNOWN.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
+    let kinds = || WorkloadKind::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
     let kind = parse_kind(kind).ok_or_else(|| invalid(kind, "kind").help(&format!("write one of {}", kinds())))?;
     for (text, what) in [(namespace, "namespace"), (name, "name")] {
         let is_plain = |one: char| one.is_ascii_lowercase() || one.is_ascii_digit();

@@ -8,10 +8,7 @@ use std::collections::BTreeMap;
 
 use mcdns_engine::NameState;
 use mcdns_model::check::checklist::{Check, ScopeVerdicts, Verdict};
-use mcdns_runtime::{
-    internal::{Audience, Extent},
-    now,
-};
+use mcdns_runtime::{Audience, Extent, now};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -24,7 +21,6 @@ pub use crate::{
     impact::{Impact, WorkloadCounts},
     pools::{ClusterStatus, ClusterSummary, MemberCheck},
 };
-#[doc(hidden)]
 pub use crate::{pools::ClusterWorkloads, unpublished::UnpublishedFailovers};
 
 /// The most outages that are listed, unless all are asked for.
@@ -33,7 +29,6 @@ const MAX_IMPACTS: usize = 4;
 /// What is down, and where traffic goes, as one replica sees it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Overview {
     /// That of the worst check.
     #[serde(default)]
@@ -43,7 +38,6 @@ pub struct Overview {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdicts: Option<ScopeVerdicts>,
     /// The failovers that have not reached a provider. Absent if there are none.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unpublished: Vec<UnpublishedFailovers>,
     /// The outages, the largest first. At most four are listed, unless all are asked for.
@@ -78,14 +72,12 @@ pub struct Overview {
     /// The percentage of the traffic of each external target.
     pub external_targets: BTreeMap<String, f64>,
     /// The linked sites. Absent without a link.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<SiteSummary>,
     /// The view whose names and shares are counted; `attention` covers all. Absent without views.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
     /// All views, in the order of the settings.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub views: Vec<ViewSummary>,
 }

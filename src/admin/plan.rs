@@ -15,8 +15,6 @@ use mcdns_runtime::{RuntimeHandle, SourceId, State};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::{PlanFindings, render, rendered};
 use crate::{
     Admin,
     error::{ApiError, Result},
@@ -166,7 +164,6 @@ fn input_findings(state: &State) -> Vec<Diagnostic> {
 
 /// Renders plans, their size and duration at `publishers`, the errors of zones that could not be read, and
 /// `findings`.
-#[doc(hidden)]
 pub fn render_plans(
     plans: &[Plan],
     publishers: &[Arc<dyn Publisher>],

@@ -24,7 +24,6 @@ use crate::{
 /// One cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ClusterSummary {
     /// Its name.
     pub name: String,
@@ -69,7 +68,6 @@ pub struct ClusterSummary {
 
 /// The workloads of one cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ClusterWorkloads {
     /// All of them.
     pub total: usize,
@@ -82,7 +80,6 @@ pub struct ClusterWorkloads {
 /// The check that decides whether an unready member stays in the answers, as this server sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MemberCheck {
     /// The annotation, as written.
     pub url: String,
@@ -96,8 +93,7 @@ pub struct MemberCheck {
 }
 
 impl ClusterStatus {
-    /// The released statuses have no cases for the check of a member.
-    #[doc(hidden)]
+    /// The documented statuses have no cases for the check of a member.
     pub fn of(phase: ClusterPhase) -> Self {
         match phase {
             ClusterPhase::Ready => Self::Ready,
@@ -120,7 +116,6 @@ impl MemberCheck {
     }
 
     /// Parses `state`. A state of a later release is unknown.
-    #[doc(hidden)]
     pub fn parsed_state(&self) -> CheckState {
         CheckState::ALL.into_iter().find(|state| state.as_str() == self.state).unwrap_or(CheckState::Unknown)
     }
@@ -128,7 +123,6 @@ impl MemberCheck {
 
 /// The state of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub enum ClusterStatus {
     /// It is taken out of all answers.
     Cordoned,
@@ -161,7 +155,6 @@ impl ClusterStatus {
     }
 
     /// The words for the health of a cluster in this state that is not Ready. A cordon does not hide it.
-    #[doc(hidden)]
     pub fn unready_label(self) -> &'static str {
         if self == Self::Down { self.label() } else { Self::InGrace.label() }
     }

@@ -9,7 +9,7 @@ use mcdns_model::{
     collections::{SortedMap, SortedSet, StableSort as _},
     turns::in_turns,
 };
-use mcdns_runtime::internal::{Audience, Problem, ProblemList, Topic};
+use mcdns_runtime::{Audience, Problem, ProblemList, Topic};
 
 use crate::Families;
 

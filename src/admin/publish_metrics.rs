@@ -28,7 +28,6 @@ pub fn collect_publishers(reports: &[ZoneReport], families: &mut Families) {
 }
 
 /// Appends the backlog of each zone at each publisher.
-#[doc(hidden)]
 pub fn collect_backlogs<'a>(
     backlogs: impl IntoIterator<Item = (&'a str, &'a OwnerName, u64)>,
     families: &mut Families,
@@ -41,7 +40,6 @@ pub fn collect_backlogs<'a>(
 }
 
 /// Appends how many of the held changes are in holds that one namespace has caused.
-#[doc(hidden)]
 pub fn collect_team_holds(
     reports: &[ZoneReport],
     is_of_team: impl Fn(&ZoneReport, &str) -> bool,

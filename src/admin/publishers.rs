@@ -18,7 +18,6 @@ const MAX_PROBLEMS: usize = 20;
 /// One zone at one publisher.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PublisherSummary {
     /// The name of the publisher.
     pub publisher: String,
@@ -47,7 +46,6 @@ pub struct PublisherSummary {
 
 /// One name at one publisher.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Publication {
     /// The name of the publisher.
     pub publisher: String,

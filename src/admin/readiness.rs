@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use mcdns_model::check::OneLine;
-use mcdns_runtime::internal::ServerReadiness;
+use mcdns_runtime::ServerReadiness;
 
 use crate::{Admin, release};
 

@@ -8,7 +8,7 @@ use mcdns_engine::HoldSummary;
 use mcdns_model::{check::OneLine, stored};
 use mcdns_plan::HeldChanges;
 use mcdns_publish::{PublishError, Reviewed, ZoneReport};
-use mcdns_runtime::{internal::Input, plural};
+use mcdns_runtime::{Input, plural};
 use mcdns_sources::skydns::Released;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -24,7 +24,6 @@ const LISTING_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Deletions that wait for a release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Hold {
     /// Releases this hold, once.
     pub checksum: String,
@@ -38,7 +37,6 @@ pub struct Hold {
 
 /// The result of a release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ReleaseResponse {
     /// What was done, for people.
     pub message: String,

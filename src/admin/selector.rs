@@ -15,7 +15,6 @@ use crate::{
 
 /// Selects workloads. It is displayed as an entry of a Drain's `spec.records`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Selector {
     /// `None` for any kind.
     pub kind: Option<WorkloadKind>,

@@ -15,7 +15,6 @@ use crate::paging::{Limit, Page};
 
 /// One TrafficPolicy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PolicySummary {
     /// Its namespace.
     pub namespace: String,
@@ -29,7 +28,6 @@ pub struct PolicySummary {
 
 /// A condition as in Kubernetes, without times.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ConditionSummary {
     /// Its type.
     #[serde(rename = "type")]
@@ -44,7 +42,6 @@ pub struct ConditionSummary {
 
 /// One health check of one address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ProbeSummary {
     /// Address and port.
     pub target: String,

@@ -2,7 +2,7 @@
 
 use mcdns_engine::{CheckState, TrafficCounts, TrafficEventKind};
 use mcdns_model::{ClusterName, collections::SortedMap, traffic::DrainPhase};
-use mcdns_runtime::{State, internal::Commit, now};
+use mcdns_runtime::{Commit, State, now};
 
 use crate::{
     Families,

@@ -14,7 +14,6 @@ use crate::{Admin, error::Result, text::verb};
 
 /// The failovers that have not reached the provider of one publisher.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct UnpublishedFailovers {
     /// The name of the publisher.
     pub publisher: String,

@@ -23,7 +23,6 @@ use crate::{
 
 /// One entry of `serve.views`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ViewSummary {
     /// Its name.
     pub name: String,

@@ -11,18 +11,13 @@
 //! The types are plain structs, from which `crd` generates the CRDs. kube's derive macro expects `spec` and `status`,
 //! but a KubeFed Domain has its fields at the top level.
 
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 pub mod crd;
 pub mod dns;
 pub mod federation;
-#[doc(hidden)]
 pub mod heartbeat;
-#[doc(hidden)]
-pub mod internal;
 pub mod meta;
+pub mod policy;
 pub mod report;
-#[doc(hidden)]
 pub mod site;
 pub mod standing;
 pub mod token;
@@ -42,7 +37,6 @@ pub use standing::{FIELD_MANAGER, Kept, Standing, StandingChange, StandingCondit
 pub use token::MemberToken;
 
 /// The annotations that stop Argo CD and Flux from deleting an object.
-#[doc(hidden)]
 pub const NO_PRUNE: [(&str, &str); 2] = [
     ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
     ("kustomize.toolkit.fluxcd.io/prune", "disabled"),

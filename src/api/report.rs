@@ -17,7 +17,6 @@ pub const PLURAL: &str = "sitereports";
 /// `spec` of a `SiteReport`, which is the index of a report or one of its shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct SiteReportSpec {
     /// The contents, as JSON that is compressed with gzip and encoded in Base64.
     pub data: String,

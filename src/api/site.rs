@@ -1,4 +1,4 @@
-//! The kind `Site` of the group `mcdns.io/v1alpha1`. The CRD is a stable interface; these Rust types are not.
+//! The kind `Site` of the group `mcdns.io/v1alpha1`.
 //!
 //! A Site object describes the *link* to one installation of mcdns. The *epoch* of a link increases when the site is
 //! linked anew. Each site writes a *report* about its clusters to the servers, which is stored as an *index* and

@@ -171,7 +171,6 @@ fn lifetime(issued: Option<Timestamp>, expires: Timestamp) -> i64 {
 }
 
 /// The claims of a JSON web token (RFC 7519), without verifying its signature.
-#[doc(hidden)]
 pub fn claims_of(token: &[u8]) -> Option<Value> {
     let payload = token.split(|byte| *byte == b'.').nth(1)?;
     serde_json::from_slice(&BASE64URL_NOPAD.decode(payload).ok()?).ok()

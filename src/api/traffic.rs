@@ -8,8 +8,6 @@ use std::{borrow::Cow, collections::BTreeMap};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::{Failover, HealthCheck, TrafficPolicySpec, TrafficPolicyStatus};
 use crate::{
     federation::LabelSelector,
     meta::{Condition, LoadBalancerStatus, Metadata},

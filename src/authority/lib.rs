@@ -9,8 +9,6 @@
 //! One task per document watches it, and passes its contents to the runtime. Each linked site has its own documents,
 //! and merges the other servers' records and keys into them.
 
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 mod dnssec;
 mod key_parts;
 mod seal;
@@ -24,10 +22,7 @@ use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_control::sites::Servers;
 use mcdns_dns::OwnerName;
-use mcdns_runtime::{
-    RuntimeHandle,
-    internal::{Components, Setup},
-};
+use mcdns_runtime::{Components, RuntimeHandle, Setup};
 use mcdns_serve::UpdateQueue;
 use mcdns_state::StateDirectory;
 use thiserror::Error;
@@ -58,7 +53,6 @@ pub struct NoStorage(OwnerName);
 
 /// Why a command for lost keys or records has no effect. The text may end with a help line.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ActionError {
     /// The command does not apply to the current state, or to this replica.
     #[error("{0}")]

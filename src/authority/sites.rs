@@ -13,10 +13,7 @@ use mcdns_model::{
         records::{KeyHistory, KeyState},
     },
 };
-use mcdns_runtime::{
-    State,
-    internal::{Commit, Gap, Subscriber},
-};
+use mcdns_runtime::{Commit, Gap, State, Subscriber};
 use mcdns_sites::{
     Roster,
     records::{Ledger, OwnLink},

@@ -35,10 +35,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason},
     collections::CollectBTree as _,
 };
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, error_chain,
-    internal::{Change, Input, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, SourceStatus, error_chain};
 use mcdns_state::StateDirectory;
 use serde_json::json;
 use thiserror::Error;

@@ -17,7 +17,6 @@ impl fmt::Display for SetupError {
 impl Error for SetupError {}
 
 /// Formats an error of the SDK. A mistake in the setup is shown without the layers that the SDK puts around it.
-#[doc(hidden)]
 pub fn describe(error: &(dyn Error + 'static)) -> String {
     find::<SetupError>(error).map_or_else(|| causes(error), |found| said(&found.0))
 }

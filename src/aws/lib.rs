@@ -8,9 +8,7 @@ mod profile;
 mod proxy;
 mod trust;
 
-#[doc(hidden)]
 pub use error::describe;
 pub use partition::Partition;
-#[doc(hidden)]
 pub use profile::{Lookup, Profile};
 pub use proxy::http_client;

@@ -19,14 +19,12 @@ const LOGIN_KEYS: [&str; 2] = ["sso_account_id", "login_session"];
 const PREFERRED_KEYS: [&str; 2] = ["credential_source", "web_identity_token_file"];
 
 /// The selected profile of the shared AWS files. It has no `Debug`, because the files contain secrets.
-#[doc(hidden)]
 pub struct Profile {
     /// `None` if the files cannot be read or parsed, which the SDK reports.
     all: Option<ProfileSet>,
 }
 
 /// Where the SDK looks for credentials.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lookup {
     /// In the usual order of AWS tools.

@@ -10,10 +10,6 @@
 //! With views, the engine's snapshot of all views together only carries the serials. Answers and transfers come from
 //! [`Engine::served`].
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 mod generations;
 mod ixfr;
 mod master_zones;
@@ -38,12 +34,10 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, ServedView, Update, ZoneDigests};
 use mcdns_model::{Timestamp, collections::CollectBTree as _, view::definitions, zone_serial::ZoneDigest};
 use mcdns_serve::SnapshotStore;
-use mcdns_state::{Chain, Serials, StateDirectory, StateWarning, internal::Recovered};
+use mcdns_state::{Chain, Recovered, Serials, StateDirectory, StateWarning};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-#[allow(deprecated, reason = "the released path")]
-pub use compat::Published;
 pub use master_zones::{Note, read_copy};
 pub use serials::unix_seconds;
 

@@ -75,7 +75,6 @@ impl Replication {
 
 impl Catalog {
     /// Applies the generations that Domains are annotated with, by Domain name.
-    #[doc(hidden)]
     pub fn see_annotations(
         &mut self,
         engine: &mut Engine,
@@ -104,7 +103,6 @@ impl Catalog {
     }
 
     /// Applies the generation that the site's report has for a Domain.
-    #[doc(hidden)]
     pub fn see_reported(
         &mut self,
         engine: &mut Engine,
@@ -122,7 +120,6 @@ impl Catalog {
     }
 
     /// Takes the annotations that the leader must now write, by Domain name.
-    #[doc(hidden)]
     pub fn take_due_annotations(&mut self, engine: &Engine, now: Timestamp) -> Vec<(String, PublishedSerial)> {
         let due = self.replication.generations.take_due(now, unix_seconds(now)).into_iter();
         due.filter_map(|(apex, published)| Some((engine.inspect().domain_of(&apex)?.to_string(), published))).collect()

@@ -100,7 +100,6 @@ impl Catalog {
     }
 
     /// Findings about master files whose serial is not above the computed ones of their zone.
-    #[doc(hidden)]
     pub fn serial_findings(&self, engine: &Engine) -> Vec<Diagnostic> {
         let finding = |apex: &OwnerName| {
             let file = engine.inspect().static_serial(apex)?;

@@ -117,7 +117,7 @@ fn a_zone_of_a_master_file_that_gets_a_domain_counts_on_from_its_serial() {
     let mut server = Server::new(options(2_100_000_000, &[]));
     server.observe(&[]);
     let apex: OwnerName = "example.com".parse().expect("a name");
-    let serial = |server: &Server| server.engine.snapshot().zone(&apex).expect("a zone").soa().serial;
+    let serial = |server: &Server| server.engine.default_view().snapshot().zone(&apex).expect("a zone").soa().serial;
     assert_eq!(serial(&server), Serial(2_100_000_000));
     server.add_domain();
     for record in ["a 60 IN A 192.0.2.10", "b 60 IN A 192.0.2.11"] {
@@ -147,7 +147,7 @@ fn a_serial_never_falls_when_updates_are_turned_on_and_off() {
         let dynamic = has_updates.then(|| (apex.clone(), Arc::default()));
         server.engine = Engine::new(options(file, &[record])).with_dynamic_records(dynamic.into_iter().collect());
         server.observe(&[]);
-        let serial = server.engine.snapshot().zone(&apex).expect("a zone").soa().serial.0;
+        let serial = server.engine.default_view().snapshot().zone(&apex).expect("a zone").soa().serial.0;
         assert_eq!((serial, server.catalog.serial_findings(&server.engine).len()), (expected, findings), "{file}");
         server.catalog.state.take().unwrap().shutdown().expect("written");
     }
@@ -156,7 +156,7 @@ fn a_serial_never_falls_when_updates_are_turned_on_and_off() {
 #[test]
 fn a_serial_never_falls_when_a_master_file_loses_its_domain() {
     let apex = OwnerName::parse("example.com").expect("a name");
-    let serial = |server: &Server| server.engine.snapshot().zone(&apex).expect("a zone").soa().serial;
+    let serial = |server: &Server| server.engine.default_view().snapshot().zone(&apex).expect("a zone").soa().serial;
     for replicated in [false, true] {
         let mut server = Server { catalog: Catalog::new(Arc::default(), replicated), ..Server::new(options(1, &[])) };
         let key = ObjectKey::host(mcdns_model::ResourceKind::Domain, "kube-federation-system", "d");
@@ -196,7 +196,7 @@ impl Server {
 
     fn serial(&self) -> u32 {
         let apex = OwnerName::parse("example.com").expect("a name");
-        self.engine.snapshot().zone(&apex).expect("a zone").soa().serial.0
+        self.engine.default_view().snapshot().zone(&apex).expect("a zone").soa().serial.0
     }
 
     fn see(&mut self, annotations: &[(String, PublishedSerial)]) {
@@ -256,8 +256,8 @@ fn the_same_change_at_two_names_during_a_restart_raises_the_serial_and_ends_the_
 #[test]
 fn a_released_update_is_committed() {
     let Server { mut engine, mut catalog } = Server::new(options(1, &["a 60 IN A 192.0.2.10"]));
-    let mut update = engine.observe(&[], Some(NOW));
-    catalog.commit(&mut engine, &mut update, false, NOW).unwrap();
+    let mut update = engine.load(&[], Some(NOW));
+    catalog.commit_update(&mut engine, &mut update, false, NOW).unwrap();
     let snapshot = catalog.store().load();
     let zone = snapshot.zone(&"example.com".parse().unwrap()).expect("the zone is served");
     assert!(zone.entry(&"a.example.com".parse().unwrap()).is_some());

@@ -2,7 +2,9 @@
 
 use mcdns_dns::RecordType;
 use mcdns_engine::{NameServer, Options, ZoneOptions};
-use mcdns_model::{DomainFact, Object, ObjectKey, Observation, Resource, ResourceKind, view::View};
+use mcdns_model::{
+    DomainFact, Object, ObjectKey, Observation, Resource, ResourceKind, view::View, zone_serial::PublishedSerial,
+};
 use mcdns_serve::{AccessList, Answer, Client, Policy, Responder, Transport};
 
 use super::*;
@@ -53,12 +55,12 @@ impl Replica {
         self.catalog.commit_update(&mut self.engine, &mut update, false, NOW).unwrap();
     }
 
-    fn propose(&mut self, seconds: i64) -> Published {
-        self.catalog.take_due_serials(&self.engine, Timestamp(NOW.0 + 1000 * seconds))[0].1
+    fn propose(&mut self, seconds: i64) -> PublishedSerial {
+        self.catalog.take_due_annotations(&self.engine, Timestamp(NOW.0 + 1000 * seconds))[0].1
     }
 
-    fn see(&mut self, published: Published) {
-        self.catalog.see_published(&mut self.engine, vec![("d".to_owned(), Some(published))], NOW).unwrap();
+    fn see(&mut self, published: PublishedSerial) {
+        self.catalog.see_annotations(&mut self.engine, vec![("d".to_owned(), Some(published))], NOW).unwrap();
     }
 
     /// The first message of the responses to 127.0.0.1 and to 127.0.0.2.

@@ -31,8 +31,7 @@ impl AcceptedWarning {
 }
 
 impl Settings {
-    /// `findings.accept`. Not part of the stable API.
-    #[doc(hidden)]
+    /// `findings.accept`.
     pub fn accepted_warnings(&self) -> &[AcceptedWarning] {
         &self.accepted_warnings
     }

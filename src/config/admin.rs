@@ -12,7 +12,6 @@ use super::{
 
 /// `admin`, without `listen`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AdminSettings {
     /// `authenticate`: true (`all`) if read-only requests need the same credentials as requests that change something.
     pub protects_reads: Setting<bool>,

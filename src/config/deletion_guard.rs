@@ -26,7 +26,6 @@ pub struct DeletionGuardSettings {
 impl Settings {
     /// `deletionGuard.publishedPercent`: the share of a zone's names, from 1 to 100, above which a publisher holds the
     /// deletions of one cause.
-    #[doc(hidden)]
     pub fn published_percent(&self) -> u32 {
         self.published_percent.value
     }

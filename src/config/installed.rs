@@ -28,14 +28,12 @@ pub fn discovery_options_in(text: &str, name: &str) -> Result<DiscoveryOptions, 
 
 impl Settings {
     /// Whether the settings come from a file.
-    #[doc(hidden)]
     pub fn has_file(&self) -> bool {
         self.source.file.is_some()
     }
 
     /// Parses an installation's settings file; `name` is the file name to show as the origin of values. The values are
     /// not validated, because the files that they refer to exist only in the Pods.
-    #[doc(hidden)]
     pub fn installed(
         text: &str,
         name: &str,
@@ -53,7 +51,6 @@ impl Settings {
     /// Returns a copy of these settings in which those that affect DNS answers come from `text`, an installation's
     /// settings file. Environment variables still override them, and master files are dropped. Returns `None` if the
     /// text is not YAML.
-    #[doc(hidden)]
     pub fn with_installed(&self, text: &str) -> Option<Self> {
         let installed = Self::installed(text, "settings.yaml", self.source.environment.iter().cloned()).ok()?;
         let installed_provider_zones = Some(installed.provider_zones());
@@ -94,7 +91,7 @@ impl Settings {
     }
 }
 
-/// The settings of a site that `mcdns link` needs. Not part of the stable API.
+/// The settings of a site that `mcdns link` needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstalledSite {
     /// `site.name`.

@@ -62,15 +62,12 @@ pub struct KubernetesSettings {
 }
 
 impl KubernetesSettings {
-    /// The longest time that probes take to make a failed member unready. Not part of the stable API.
-    #[doc(hidden)]
+    /// The longest time that probes take to make a failed member unready.
     pub fn until_unready(&self) -> Duration {
         self.period.value.saturating_mul(self.failure_threshold.value).saturating_add(self.timeout.value)
     }
 
-    /// The timeout of the probes that decide the readiness of members; `None` if another program decides it. Not part
-    /// of the stable API.
-    #[doc(hidden)]
+    /// The timeout of the probes that decide the readiness of members; `None` if another program decides it.
     pub fn probe_timeout(&self) -> Option<Duration> {
         (self.mode.value != HealthMode::Observe).then_some(self.timeout.value)
     }

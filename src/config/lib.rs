@@ -47,7 +47,6 @@ mod zones;
 mod tests;
 mod wildcard;
 
-#[doc(hidden)]
 pub use wildcard::bindable_address;
 
 use std::{
@@ -79,11 +78,9 @@ use mcdns_state::HistoryLimits;
 use parse::ParseError;
 use schema::Document;
 use thiserror::Error;
-#[doc(hidden)]
 pub use token_files::{TokenFile, matches_pattern};
 use tree::Node;
 
-#[doc(hidden)]
 pub use accept::AcceptedWarning;
 pub use admin::AdminSettings;
 pub use clients::ClientSettings;
@@ -91,13 +88,11 @@ pub use deletion_guard::DeletionGuardSettings;
 pub use discovery::{DiscoverySettings, KarmadaSettings};
 pub use dnssec::{DnssecSettings, KeyType};
 pub use installed::discovery_options_in;
-#[doc(hidden)]
 pub use installed::{InstalledSite, installed_site};
 pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use nacos::{NacosServer, NacosSettings};
 pub use probes::{ProbeSettings, is_vantage_point};
-#[doc(hidden)]
 pub use provider::Provider;
 pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
 pub use schema::{schema, schema_with};

@@ -68,7 +68,6 @@ pub fn address(text: &str) -> Result<IpAddr, ParseError> {
 }
 
 /// An address or a prefix, such as `192.0.2.0/24`.
-#[doc(hidden)]
 pub fn network(text: &str) -> Result<IpNet, ParseError> {
     crate::probes::network(text)
 }

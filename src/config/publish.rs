@@ -90,7 +90,6 @@ impl Settings {
 
     /// The zones for which clients query a provider instead of mcdns. That is assumed if every view of the zone is
     /// published, mcdns does not sign it, and no publisher delegates it to mcdns.
-    #[doc(hidden)]
     pub fn provider_zones(&self) -> BTreeSet<OwnerName> {
         if let Some(zones) = &self.installed_provider_zones {
             return zones.clone();
@@ -111,7 +110,6 @@ impl Settings {
     }
 
     /// The zones that only Route 53 publishes. It locates clients itself, for client rules and proximity.
-    #[doc(hidden)]
     pub fn geolocated_zones(&self) -> BTreeSet<OwnerName> {
         let entries = &self.publish.value.to;
         let is_geolocated = |zone: &&OwnerName| {
@@ -122,7 +120,6 @@ impl Settings {
     }
 
     /// The zones that a publisher writes to Route 53, each with the view of that publisher.
-    #[doc(hidden)]
     pub fn route53_zones(&self) -> Vec<(OwnerName, Option<String>)> {
         let mut zones = Vec::new();
         for entry in &self.publish.value.to {
@@ -135,7 +132,6 @@ impl Settings {
     }
 
     /// `levels` of the entry of `publish.to` with this name.
-    #[doc(hidden)]
     pub fn publisher_levels(&self, name: &str) -> &[&'static str] {
         self.publish_scopes.get(name).map_or(&LEVELS, |scope| &scope.levels)
     }
@@ -165,7 +161,6 @@ pub struct ProviderSection {
 
 impl ProviderSection {
     /// The provider; `None` only in a section that another program has constructed.
-    #[doc(hidden)]
     pub fn kind(&self) -> Option<Provider> {
         Provider::ALL.iter().copied().find(|provider| provider.as_str() == self.word)
     }

@@ -47,7 +47,6 @@ impl fmt::Debug for SecretSections {
 impl Settings {
     /// Rereads each `secretFile`. Returns whether a secret has changed, and a finding for each unusable file, whose
     /// previous secret stays in use. Inline secrets and those from pipes or devices are left as they are.
-    #[doc(hidden)]
     pub fn reread_secrets(&mut self) -> (bool, Vec<Finding>) {
         let SecretSections { file, root, key_names } = &self.secret_sections;
         let (document, locations, _) = field::locate(file, root.as_ref());

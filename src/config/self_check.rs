@@ -13,7 +13,6 @@ use super::{
 
 /// `selfCheck`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SelfCheckSettings {
     /// `interval`; zero turns the checks off.
     pub interval: Setting<Duration>,

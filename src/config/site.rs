@@ -18,7 +18,6 @@ const LONGEST_NAME: usize = 52;
 
 /// `site`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SiteSettings {
     /// `name`; an installation without one cannot be linked.
     pub name: Setting<Option<String>>,
@@ -40,8 +39,7 @@ impl Settings {
         self.site.role.value == SiteRole::Agent
     }
 
-    /// The settings that this site reports to linked sites. Not part of the stable API.
-    #[doc(hidden)]
+    /// The settings that this site reports to linked sites.
     pub fn site_options(&self) -> SiteOptions {
         let registries = self.discovery.nacos.iter().enumerate().map(|(index, entry)| Registry {
             namespace: entry.target_namespace.as_str().into(),

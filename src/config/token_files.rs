@@ -12,7 +12,6 @@ use super::{
 
 /// An entry of `sources.tokenFiles`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TokenFile {
     /// `file`.
     pub file: PathBuf,
@@ -30,8 +29,7 @@ impl TokenFile {
 }
 
 impl Settings {
-    /// `sources.tokenFiles`. Not part of the stable API.
-    #[doc(hidden)]
+    /// `sources.tokenFiles`.
     pub fn token_files(&self) -> &[TokenFile] {
         &self.token_files.value
     }

@@ -22,14 +22,12 @@ pub(super) struct ViewSettings {
 }
 
 impl Settings {
-    /// `serve.views`, in order; empty without views. Not part of the stable API.
-    #[doc(hidden)]
+    /// `serve.views`, in order; empty without views.
     pub fn views(&self) -> &[View] {
         &self.views.list.value
     }
 
-    /// The view that DNSEndpoints are written from; `None` without views. Not part of the stable API.
-    #[doc(hidden)]
+    /// The view that DNSEndpoints are written from; `None` without views.
     pub fn dns_endpoint_view(&self) -> Option<&str> {
         self.views().last().map(|last| self.views.dns_endpoints.value.as_deref().unwrap_or(&last.name))
     }

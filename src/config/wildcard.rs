@@ -3,7 +3,6 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// Returns the address to bind for a setting. On a machine without IPv6, `[::]` becomes `0.0.0.0`.
-#[doc(hidden)]
 pub fn bindable_address(address: SocketAddr) -> SocketAddr {
     with_fallback(address, || UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).is_ok())
 }

@@ -36,7 +36,6 @@ pub struct Delegate {
 
 /// What a caller wants to do. Each needs the rights that the same change with kubectl needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Permission {
     /// Read anything.
     Read,
@@ -128,7 +127,6 @@ impl Delegate {
     }
 
     /// Returns the store for *orders*: requests to cordon a cluster, or to end a drain, at a linked site.
-    #[doc(hidden)]
     pub fn orders(&self) -> OrderStore {
         OrderStore::new(&self.client, &self.namespace)
     }
@@ -137,7 +135,6 @@ impl Delegate {
     ///
     /// The chart value `admin.hostActions: false` withholds these permissions. Writing an order does not need them, so
     /// without this check a caller could bypass that value.
-    #[doc(hidden)]
     pub async fn check_orders(&self, orders: &[Order]) -> Result<(), ApiError> {
         for (is_cordon, verb, Resource { group, plural, .. }) in [(true, "patch", CLUSTERS), (false, "delete", DRAINS)]
         {

@@ -22,8 +22,6 @@ use mcdns_model::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::{Desired, discovered_endpoints, dns_endpoint, record_objects, refused_record};
 use crate::{
     Urgency,
     traffic::{self, TrafficObject, TrafficStatus},
@@ -46,7 +44,7 @@ pub enum HostObject {
 
 /// Provides the writer with the objects that the host should have. Each call reads the engine anew, so two calls may
 /// see different states.
-pub(crate) trait DesiredState: Send + Sync {
+pub trait DesiredState: Send + Sync {
     /// The objects to write for a record; `None` if there is no such record.
     fn objects(&self, key: &RecordId) -> Option<RecordObjects>;
 
@@ -85,7 +83,6 @@ pub(crate) trait DesiredState: Send + Sync {
 
 /// The desired state of a discovered workload's DNSEndpoints.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub enum DiscoveredEndpoints {
     /// The workload has names.
     Wanted {
@@ -136,7 +133,7 @@ pub(crate) fn endpoint_view<'e>(engine: &'e Engine, name: Option<&str>) -> Optio
 
 /// The objects to write for one record; `None` if there is no such record object. This is the usual implementation of
 /// [`DesiredState::objects`]. `further` are conditions that do not come from the engine, without timestamps.
-pub(crate) fn objects_of(
+pub fn objects_of(
     engine: &Engine,
     view: Option<&str>,
     key: &RecordId,
@@ -306,7 +303,6 @@ pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObj
 }
 
 /// Like [`host_objects`], with the DNSEndpoints of this view.
-#[doc(hidden)]
 pub fn host_objects_in(engine: &Engine, view: Option<&str>, endpoint_groups: &[String]) -> List<HostObject> {
     let view = endpoint_view(engine, view);
     let keys: Vec<&RecordId> = engine.inspect().record_ids().collect();

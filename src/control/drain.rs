@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_api::{Condition, internal::LastValid};
+use mcdns_api::{Condition, policy::LastValid};
 use mcdns_model::{
     check::{OneLine, causes},
     traffic::{Drain, DrainStatus},
@@ -23,7 +23,6 @@ const ATTEMPTS: u32 = 5;
 
 /// A Drain as stored in the host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct StoredDrain {
     /// The name of the object.
     pub name: String,
@@ -36,7 +35,6 @@ pub struct StoredDrain {
     /// Its conditions, which may be about an earlier spec.
     pub conditions: Vec<Condition>,
     /// The GitOps tool that applies it.
-    #[doc(hidden)]
     pub synced_by: Option<&'static str>,
     generation: Option<i64>,
     is_refused: bool,

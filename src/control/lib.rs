@@ -35,12 +35,7 @@
 //! * Digests of what was written are kept in memory only; no version reads another's.
 //! * A field that must survive a rollback belongs to a field manager of its own.
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 pub mod controller;
-#[doc(hidden)]
 pub mod copies;
 pub mod cordon;
 pub mod delegate;
@@ -49,22 +44,16 @@ pub mod drain;
 pub mod events;
 pub mod holds;
 mod host;
-#[doc(hidden)]
 pub mod installation;
 pub mod join;
 pub mod lease;
-#[doc(hidden)]
 pub mod link;
-#[doc(hidden)]
 pub mod member_events;
 pub mod named;
 mod notice;
-#[doc(hidden)]
 pub mod orders;
 pub mod replicas;
-#[doc(hidden)]
 pub mod report;
-#[doc(hidden)]
 pub mod sites;
 mod time;
 pub mod tokens;
@@ -72,8 +61,6 @@ pub mod traffic;
 pub mod unjoin;
 pub mod writer;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use compat::{Desired, PublishedZone, dns_endpoint, record_objects, refused_record};
 pub use desired::{
     HostObject, RecordObjects, Warning, domain_conditions, host_objects, member_conditions, refuse_domain,
 };

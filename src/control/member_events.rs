@@ -12,7 +12,7 @@ use mcdns_model::{
     collections::SortedMap,
 };
 use mcdns_publish::Leadership;
-use mcdns_runtime::{RuntimeHandle, State, internal::ProblemList};
+use mcdns_runtime::{ProblemList, RuntimeHandle, State};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

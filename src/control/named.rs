@@ -9,7 +9,7 @@ use kube::{
     api::{ListParams, PostParams, WatchEvent, WatchParams},
 };
 use mcdns_model::check::Diagnostic;
-use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
+use mcdns_runtime::{RuntimeHandle, SourceId, SourceStatus};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::MANAGER;

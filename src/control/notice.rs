@@ -17,7 +17,7 @@ use mcdns_model::{
     EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,
     check::{Diagnostic, EventRule, FindingCode, Severity},
 };
-use mcdns_runtime::{SourceId, internal::Problem};
+use mcdns_runtime::{Problem, SourceId};
 
 use crate::{Notice, Regarding, host};
 

@@ -13,10 +13,7 @@ use mcdns_model::{
     collections::CollectBTree as _,
     site::operations::Order,
 };
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, State,
-    internal::{Commit, Subscriber},
-};
+use mcdns_runtime::{Commit, RuntimeHandle, SourceId, State, Subscriber};
 use mcdns_sites::operations::Task;
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -33,7 +33,6 @@ pub struct Replica {
 
 /// Why no replica can be reached.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplicaError {
     /// The API server denies permission.
     #[error(
@@ -48,7 +47,6 @@ pub enum ReplicaError {
     },
     /// The request has failed for another reason.
     #[error("cannot {action}: {cause}{help}\n  help: to ask a server directly, name it with --admin ADDR:PORT")]
-    #[non_exhaustive]
     Failed {
         /// The failed action.
         action: String,
@@ -142,7 +140,6 @@ impl Replica {
     }
 
     /// Returns the client and the path at which the API server proxies the admin port; `None` if that is forbidden.
-    #[doc(hidden)]
     pub async fn proxy(&self) -> Result<Option<(Client, String)>, ReplicaError> {
         let Self { client, namespace, name, port } = self;
         let action = format!("reach Pod {} through the API server", OneLine(name));
@@ -161,7 +158,6 @@ impl Replica {
     }
 
     /// Asks the API server who the user of the kubeconfig is; `None` if it does not say.
-    #[doc(hidden)]
     pub async fn user_name(&self) -> Option<String> {
         let reviews = Api::<SelfSubjectReview>::all(self.client.clone());
         let review = timeout(TIMEOUT, reviews.create(&PostParams::default(), &SelfSubjectReview::default())).await;

@@ -23,9 +23,8 @@ use mcdns_model::report::SiteReport;
 use mcdns_publish::Leadership;
 use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
-    RuntimeHandle, SourceId, State, error_chain,
-    internal::{Change, ChangedItems, Commit, Input, SourceEvent, Subscriber},
-    now, sleep_until,
+    Change, ChangedItems, Commit, Input, RuntimeHandle, SourceEvent, SourceId, State, Subscriber, error_chain, now,
+    sleep_until,
 };
 use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::{

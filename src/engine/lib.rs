@@ -26,8 +26,6 @@
 //! one bad object never affects another.
 
 mod adapters;
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-pub mod compat;
 mod condition;
 mod engine;
 mod facts;
@@ -53,7 +51,6 @@ pub use inspect::{
     LevelRouting, NameRouting, PinOutlook, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus,
     RecordSummary, StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
 };
-#[doc(hidden)]
 pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
 pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
@@ -61,7 +58,6 @@ pub use options::{
     DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,
 };
-#[doc(hidden)]
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
 pub use simulation::{

@@ -19,7 +19,6 @@ const UNAUTHENTICATED: i32 = 16;
 
 /// Why a request failed. The text contains no secrets.
 #[derive(Debug, Clone, Error)]
-#[non_exhaustive]
 pub enum Error {
     /// A password or certificate file is unusable.
     #[error("{} cannot be read: {reason}", path.display())]

@@ -45,7 +45,6 @@ pub type MixedHosts = NameHolders<MixedHost>;
 /// Which kind of addresses a host had first, before it had both public and private ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum MixedHost {
     /// Private addresses are left out. The record has the public ones, or had them last.
     Public(RecordId),

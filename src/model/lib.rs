@@ -1,13 +1,9 @@
 //! The values that sources report and the engine computes with: identities, parsed objects, the addresses of workloads,
 //! policies and findings.
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
 pub mod bounded;
 pub mod check;
 pub mod collections;
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-pub mod compat;
 pub mod discovery;
 pub mod endpoint;
 pub mod export;
@@ -37,8 +33,7 @@ pub mod zone_serial;
 
 pub use identity::{
     ClusterName, EndpointFamily, EndpointId, Inventory, NamespacedName, ObjectKey, ObjectRef, Origin, RecordId,
-    RecordKey, RecordKind, ReportField, Requester, ResourceKind, RouteKind, Scope, Timestamp, WorkloadKind,
-    WorkloadRef,
+    RecordKind, ReportField, Requester, ResourceKind, RouteKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
 };
 pub use interner::Interner;
 pub use inventories::Inventories;

@@ -4,7 +4,6 @@ use std::{fmt, net::IpAddr};
 
 /// The proxy that the environment names for a server.
 #[derive(Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Proxy {
     /// The variable that names it, for error messages.
     pub variable: &'static str,

@@ -7,11 +7,10 @@
 //! A replica that could not read a held deletion would delete the names. A new kind of resource is therefore wrapped in an
 //! envelope, which older releases store unchanged.
 
-#![allow(deprecated, reason = "this module converts to the stored types")]
-
 mod policy;
-#[cfg_attr(clippy, deprecated = "outside `stored`, the program uses only the successors")]
-pub(crate) mod v1;
+#[cfg(test)]
+mod tests;
+mod v1;
 
 use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc, time::Duration};
 
@@ -20,11 +19,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use self::policy::PolicyAdditions;
 use crate::{
-    DomainRules, Object, ObjectKey, Observation, Origin, RecordId, RecordKey, Resource, ResourceKind, Timestamp,
+    DomainRules, Object, ObjectKey, Observation, Origin, RecordId, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
     discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, NodeObject, ServiceDetails, ServiceObject},
     resource::{Content, Sharing},
-    traffic::{HealthView, PolicyStatus, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus},
+    traffic::{
+        HealthView, PolicyStatus, Probe, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus,
+    },
     view::ViewNames,
 };
 
@@ -44,7 +45,7 @@ macro_rules! stored_as {
     )+};
 }
 
-stored_as!(ObjectKey => v1::ObjectKey, Observation => StoredObservation, RecordId => RecordKey);
+stored_as!(ObjectKey => v1::ObjectKey, Observation => StoredObservation, RecordId => v1::RecordKey);
 
 #[derive(Serialize, Deserialize)]
 struct StoredObservation {
@@ -349,6 +350,32 @@ impl HoldKind {
 impl From<ResourceKind> for HoldKind {
     fn from(kind: ResourceKind) -> Self {
         Self(kind.into())
+    }
+}
+
+/// Returns the JSON from which the ID of a probe is computed. Peers match their probes by that ID.
+pub fn probe_json(probe: &Probe) -> Vec<u8> {
+    let check = v1::HealthCheck::from(&*probe.check);
+    serde_json::to_vec(&(probe.address, check)).unwrap_or_default()
+}
+
+/// Encodes the tiers and weights of a policy as site reports have them. Use it with `#[serde(with)]`.
+pub mod reported_policy {
+    use std::sync::Arc;
+
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    use super::v1;
+    use crate::traffic::Policy;
+
+    /// Writes the fields that the first stored form has.
+    pub fn serialize<S: Serializer>(policy: &Policy, serializer: S) -> Result<S::Ok, S::Error> {
+        v1::TrafficPolicy::from(policy).serialize(serializer)
+    }
+
+    /// Reads a policy without targets.
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<Policy>, D::Error> {
+        Ok(Arc::new(v1::TrafficPolicy::deserialize(deserializer)?.without_targets()))
     }
 }
 

@@ -10,7 +10,6 @@ const MARK: &[u8] = b"\xef\xbb\xbf";
 /// Why a file is not text.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("the text is not valid {encoding}")]
-#[non_exhaustive]
 pub struct DecodeError {
     /// The encoding that the file was read in.
     pub encoding: &'static str,

@@ -255,7 +255,6 @@ impl SkipReason {
     }
 
     /// Formats the reason for skipping an occluded name, such as one below a delegation or a DNAME.
-    #[doc(hidden)]
     pub fn occlusion(why: &str) -> String {
         format!("{}: {why}", FindingCode::ZoneOccluded.as_str())
     }

@@ -184,7 +184,6 @@ impl CurrentName {
     }
 
     /// Returns AAAA if this installation owns the A records and another writer has the AAAA records, or the reverse.
-    #[doc(hidden)]
     pub fn foreign_address_type(&self) -> Option<RecordType> {
         let is_own = |ownership: &Ownership| *ownership == Ownership::Ours && self.former_owner(ownership).is_none();
         let has = |kind, own| self.all_sets().any(|(set, owner)| set.record_type == kind && is_own(owner) == own);

@@ -1,7 +1,7 @@
 //! The desired records of a name, before a publisher converts them to its provider's form.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
-use mcdns_model::{RecordKey, Routing, steering::ClusterTarget};
+use mcdns_model::{RecordId, Routing, steering::ClusterTarget};
 
 /// One owner name as it should be published.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct WantedName {
     /// TTL of the address RRsets, else of the first RRset, in seconds.
     pub ttl: Ttl,
     /// The record object that owns the name. `None` for static records, the zone itself and external DNSEndpoints.
-    pub record: Option<RecordKey>,
+    pub record: Option<RecordId>,
     /// Human-readable origin: `ServiceDNSRecord shop/web: us-east-1, eu-west-1`.
     pub reason: String,
     /// Why `rrsets` may still be incomplete, or `None` if it is complete. Incomplete records are published only where

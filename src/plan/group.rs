@@ -129,7 +129,6 @@ impl Group {
 
     /// Turns off Route 53's `EvaluateTargetHealth` for aliases to load balancers. Aliases to names below `apex` keep
     /// it, so that they still follow the health checks of the sets that they point to.
-    #[doc(hidden)]
     pub fn ignore_target_health(&mut self, apex: &OwnerName) {
         for set in self.sets.iter_mut().filter(|set| matches!(&set.content, Content::Alias(to) if !to.is_below(apex))) {
             set.properties
@@ -173,7 +172,6 @@ impl RecordSet {
     }
 
     /// Whether a provider's `stored` set is this set. An unset TTL matches any, because the provider then chooses one.
-    #[doc(hidden)]
     pub fn is_stored_as(&self, stored: &Self) -> bool {
         let Self { record_type, identifier, ttl, content, properties } = self;
         *record_type == stored.record_type
@@ -184,7 +182,6 @@ impl RecordSet {
     }
 
     /// The weight of a weighted set, as written.
-    #[doc(hidden)]
     pub fn weight(&self) -> Option<&str> {
         self.properties.get(Routing::WEIGHT).map(String::as_str)
     }

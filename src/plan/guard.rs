@@ -153,26 +153,22 @@ impl Guard {
 
     /// The names that stay held until they are released or undone. Every checked plan must cover them, because a name
     /// without a change counts as undone.
-    #[doc(hidden)]
     pub fn held_names(&self) -> impl Iterator<Item = &OwnerName> {
         self.held.names()
     }
 
     /// The hold of each checksum that was valid at the last check.
-    #[doc(hidden)]
     pub fn holds(&self) -> SortedMap<Arc<str>, CurrentHold> {
         self.checksums.holds()
     }
 
     /// The names whose changes the last check has held, and that this checksum would release.
-    #[doc(hidden)]
     pub fn covered(&self, checksum: &str) -> BTreeSet<OwnerName> {
         self.checksums.covered(checksum)
     }
 
     /// Records that an operator has approved changes of a plan that `checked`, a copy of this guard, has checked. Takes
     /// over its `holds` without the approved changes, and counts nothing as applied. Returns the holds that remain.
-    #[doc(hidden)]
     pub fn accept_approval(
         &mut self,
         checked: Self,
@@ -194,7 +190,6 @@ impl Guard {
     /// Like [`Guard::check`], for a publisher with a backlog. Changes for which `is_queued` is true have passed an
     /// earlier check, so they are neither held nor counted again. `why` lists additional names to hold, with the
     /// reasons.
-    #[doc(hidden)]
     pub fn check_new(
         &mut self,
         plan: Plan,

@@ -32,13 +32,11 @@ mod urgency;
 pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
 pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_delegated_name, plan_names, plan_with_omissions};
 pub use group::{Content, Group, RecordSet, type_family};
-#[doc(hidden)]
 pub use guard::CurrentHold;
 pub use guard::{Guard, GuardOptions, World};
 
 pub use current::{Beside, CurrentName, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership};
 pub use desired::{Infrastructure, RoutedSet, WantedName};
 pub use render::{PlanReport, to_json, to_markdown, to_text};
-#[doc(hidden)]
 pub use takeover::{FlattenedCname, flattened_cnames};
 pub use urgency::{RateLimit, Urgency, active_targets, level, urgencies};

@@ -25,7 +25,6 @@ pub fn flattened_cnames<'a>(current: &'a CurrentName, change: &'a Change) -> imp
 
 impl HeldChanges {
     /// Says why the changes are held, and names the first CNAME that a takeover would turn into addresses.
-    #[doc(hidden)]
     pub fn summary(&self) -> String {
         let is_takeover = matches!(self.why, HeldWhy::FormerOwner { .. });
         let mut flattened = self.changes.iter().filter_map(|change| {

@@ -47,10 +47,7 @@ use mcdns_model::{
     traffic::Probe,
     turns::Lane,
 };
-use mcdns_runtime::{
-    SourceId, State,
-    internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
-};
+use mcdns_runtime::{Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber};
 use tokio::{
     runtime::{Builder, Runtime},
     sync::Notify,
@@ -58,7 +55,6 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-#[doc(hidden)]
 pub use attempt::attempt_once;
 use attempt::{Client, Target};
 use connection::{Failure, Outcome};
@@ -143,7 +139,6 @@ impl Prober {
     }
 
     /// Like [`Prober::open`], but probes of the first address of a pair connect to the second. Only for the demo.
-    #[doc(hidden)]
     pub fn open_with_redirects(
         settings: &Settings,
         redirects: &[(SocketAddr, SocketAddr)],
@@ -174,8 +169,7 @@ impl Prober {
         Ok((prober, ProbeSource(shared)))
     }
 
-    /// Reads the files as [`Prober::open`] does, but opens no socket. It is not part of the stable API.
-    #[doc(hidden)]
+    /// Reads the files as [`Prober::open`] does, but opens no socket.
     pub fn check_files(settings: &Settings) -> Result<(), Error> {
         Exchange::check_files(&settings.probes)
     }

@@ -294,10 +294,8 @@ impl Entry {
 }
 
 impl ProbeId {
-    #[allow(deprecated, reason = "peers of all releases must arrive at the same digest")]
     pub(crate) fn of(probe: &Probe) -> Self {
-        let check = mcdns_model::compat::HealthCheck::from(&*probe.check);
-        let digest = Sha256::digest(serde_json::to_vec(&(probe.address, check)).unwrap_or_default());
+        let digest = Sha256::digest(mcdns_model::stored::probe_json(probe));
         let retry_ms = probe.check.retry_interval.map(|retry| retry.as_millis().try_into().unwrap_or(u32::MAX));
         Self { digest: KeyDigest(std::array::from_fn(|index| digest[index])), retry_ms }
     }

@@ -1,5 +1,5 @@
 //! The interface of a provider that can publish the provider annotations of external-dns, such as `set-identifier` and
-//! `aws-weight`. It is internal to mcdns.
+//! `aws-weight`.
 //!
 //! Other providers never see the annotations, and publish the plain records.
 

@@ -9,13 +9,11 @@ use mcdns_model::ObjectKey;
 
 /// The cause of a change. The deletion guard counts deletions per cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Cause {
     /// An event with a label such as `cluster eu-1`. The label only groups deletions.
     Event(Arc<str>),
     /// Like `Event`, with the object whose change may have removed the name. Used if that object is in the namespace of
     /// the name's workload, and that is not the system namespace.
-    #[doc(hidden)]
     Team(Arc<str>, Arc<ObjectKey>),
     /// A dynamic update of this zone.
     DynamicUpdate(OwnerName),

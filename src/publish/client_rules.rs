@@ -1,5 +1,5 @@
 //! The interface of a provider that can publish a TrafficPolicy's `spec.clientRules`, which choose pools by the
-//! client's location. It is internal to mcdns.
+//! client's location.
 
 use mcdns_engine::RoutedRule;
 use mcdns_model::check::Severity;

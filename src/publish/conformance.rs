@@ -27,12 +27,10 @@ use thiserror::Error;
 
 use crate::Publisher;
 
-#[doc(hidden)]
 pub use cases::{CASES, Case};
 pub use harness::{Wishes, wish};
 pub use random::random_zone;
 pub use routed::RoutedRecords;
-#[doc(hidden)]
 pub use sites::TestSite;
 
 /// An instance of the provider under test, with an empty zone.
@@ -74,13 +72,11 @@ pub trait Subject: Send + Sync {
     }
 
     /// The ID of the manager that a case calls `name`.
-    #[doc(hidden)]
     fn manager_id(&self, name: &str) -> String {
         name.to_owned()
     }
 
     /// Whether the cases wait until each change is in effect.
-    #[doc(hidden)]
     fn awaits_receipts(&self) -> bool {
         true
     }

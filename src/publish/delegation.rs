@@ -1,5 +1,5 @@
 //! The NS records and glue that mcdns writes into a parent zone at a provider, for each zone in the publisher's
-//! `delegate` setting. This module is internal to mcdns.
+//! `delegate` setting.
 //!
 //! The task of the parent zone plans each delegation, together with that zone's other changes. A *cut* is the name at
 //! which a child zone is delegated.

@@ -100,7 +100,6 @@ impl PublishError {
 
     /// True if the provider or the zone could not be used at all. It may then have been restored or replaced, so
     /// nothing that was read before can be trusted. Throttling, a conflict and a refused change are no outage.
-    #[doc(hidden)]
     pub fn is_outage(&self) -> bool {
         matches!(self, Self::Unavailable { .. } | Self::Garbage { .. } | Self::Denied { .. } | Self::NoZone { .. })
     }

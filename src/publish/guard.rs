@@ -31,7 +31,6 @@ pub(crate) struct DeletionGuard {
 
 /// The application namespaces whose own objects have caused the deletions of a hold.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct HeldTeams {
     /// The first held name of each namespace, and the object that caused its deletion.
     pub first_names: SortedMap<Arc<str>, (OwnerName, ObjectKey)>,

@@ -170,7 +170,6 @@ impl ZoneHandle {
 
     /// The status condition that says what a dry run would do; `None` for other publishers, and while the zone is
     /// unread.
-    #[doc(hidden)]
     pub fn dry_run_condition(&self) -> Option<PublishedCondition> {
         let report = self.report.borrow();
         let Unsent { create, replace, delete, held } =
@@ -184,7 +183,6 @@ impl ZoneHandle {
     }
 
     /// The site that publishes the zone; `None` unless that is another site.
-    #[doc(hidden)]
     pub fn publishing_site(&self) -> Option<SiteName> {
         match self.lease.as_ref()?.status() {
             LeaseStatus { holder, is_held: false, error: None, .. } => holder,
@@ -193,7 +191,6 @@ impl ZoneHandle {
     }
 
     /// The status condition that names the site which publishes the zone; `None` unless that is another site.
-    #[doc(hidden)]
     pub fn standby_condition(&self) -> Option<PublishedCondition> {
         let holder = self.publishing_site()?;
         Some(PublishedCondition {
@@ -204,7 +201,6 @@ impl ZoneHandle {
     }
 
     /// The hold that has this checksum, or had it until recently; `None` unless this replica publishes the zone.
-    #[doc(hidden)]
     pub fn hold(&self, checksum: &str) -> Option<CurrentHold> {
         if !self.report.borrow().leading {
             return None;
@@ -213,7 +209,6 @@ impl ZoneHandle {
     }
 
     /// The namespaces that the hold with this checksum concerns.
-    #[doc(hidden)]
     pub fn held_teams(&self, checksum: &str) -> HeldTeams {
         let holds = self.inbox.held_teams.lock().unwrap_or_else(PoisonError::into_inner);
         holds.get(checksum).cloned().unwrap_or_default()

@@ -11,7 +11,7 @@ use mcdns_engine::ServedView;
 use mcdns_model::collections::SortedMap;
 use mcdns_plan::{Urgency, WantedName, level, type_family};
 
-/// The levels that one publisher omits. This type is internal to mcdns.
+/// The levels that one publisher omits.
 #[derive(Debug, Clone, Default)]
 pub struct OmittedLevels {
     /// Whether regional names are omitted.

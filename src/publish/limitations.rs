@@ -81,7 +81,6 @@ impl Limitations {
     }
 
     /// Like [`Limitations::all`], with their severities.
-    #[doc(hidden)]
     pub fn all_rated(&self) -> SortedSet<RatedLimitation> {
         self.lock().values().flatten().cloned().collect()
     }

@@ -1,5 +1,4 @@
 //! The limits of a zone at a provider, such as its minimum TTL, to which records are adapted before they are written.
-//! This module is internal to mcdns.
 
 use std::{net::IpAddr, time::Duration};
 

@@ -74,7 +74,6 @@ pub(crate) enum Obstacle {
 
 /// The findings about the published names of a zone.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct NoticesByOwner {
     /// Those for the operator of the zone.
     pub of_zone: Vec<Diagnostic>,
@@ -84,7 +83,6 @@ pub struct NoticesByOwner {
 
 /// A finding about the annotations or routing properties of a name.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct NameNotice {
     /// The name.
     pub name: OwnerName,

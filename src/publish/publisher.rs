@@ -62,9 +62,8 @@ pub trait Publisher: Send + Sync + 'static {
 
     /// What [`translate_routed`](Self::translate_routed) leaves out of a name's policy, each as
     /// `FIELD: what happens instead`. By default, plain records with the pools that mcdns has chosen are published.
-    #[allow(deprecated, reason = "publishers receive the released spec")]
     fn limitations(&self, name: &RoutedName) -> Vec<String> {
-        name.policy.iter().filter_map(|policy| policy.spec.static_limitation()).collect()
+        name.policy.iter().filter_map(|policy| policy.spec.selection_limitation()).collect()
     }
 
     /// Like [`limitations`](Self::limitations), for a newer TrafficPolicy field that the spec in a [`RoutedName`]
@@ -72,20 +71,17 @@ pub trait Publisher: Send + Sync + 'static {
     ///
     /// A name with such a field is translated with only the pools that mcdns has chosen. By default, a limitation is
     /// reported only if the field's effect varies by query.
-    #[doc(hidden)]
     fn added_field_limitation(&self, field: AddedField) -> Option<String> {
         field.static_limitation()
     }
 
     /// Set if the provider can publish client rules. Otherwise it is asked for their
     /// [limitation](Self::added_field_limitation).
-    #[doc(hidden)]
     fn client_router(&self) -> Option<&dyn crate::ClientRouter> {
         None
     }
 
     /// Set if the provider can publish the provider annotations of external-dns. Otherwise it gets the plain records.
-    #[doc(hidden)]
     fn annotation_router(&self) -> Option<&dyn crate::AnnotationRouter> {
         None
     }
@@ -107,7 +103,6 @@ pub trait Publisher: Send + Sync + 'static {
     }
 
     /// Set if [`prepare`](Self::prepare) leaves lookups for later.
-    #[doc(hidden)]
     fn lookups(&self) -> Option<&dyn NameLookups> {
         None
     }
@@ -178,7 +173,6 @@ pub trait Publisher: Send + Sync + 'static {
     }
 
     /// The limits of a zone, such as its minimum TTL, from the settings or the last listing. It must do no I/O.
-    #[doc(hidden)]
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
         let _ = apex;
         ZoneLimits::default()
@@ -186,7 +180,6 @@ pub trait Publisher: Send + Sync + 'static {
 
     /// The provider's other zones that take precedence over part of this zone without a delegation, such as overlapping
     /// private zones. It uses the last listing, and must do no I/O.
-    #[doc(hidden)]
     fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
         let _ = apex;
         Vec::new()
@@ -196,41 +189,35 @@ pub trait Publisher: Send + Sync + 'static {
     ///
     /// With a budget, [`PublishError::Throttled`] from [`apply`](Self::apply) returns changes to the queue. With
     /// `after`, only those names wait, as for a health check. Without it, the provider has throttled the batch.
-    #[doc(hidden)]
     fn budget(&self) -> Option<&Budget> {
         None
     }
 
     /// The tokens that a change costs. It must be cheap and do no I/O.
-    #[doc(hidden)]
     fn cost(&self, apex: &OwnerName, change: &Change) -> u32 {
         let _ = (apex, change);
         1
     }
 
     /// The time to create what these changes need in addition to records, such as health checks. It must do no I/O.
-    #[doc(hidden)]
     fn setup_time(&self, apex: &OwnerName, changes: &[&Change]) -> Duration {
         let _ = (apex, changes);
         Duration::ZERO
     }
 
     /// The number of health checks that these changes would create. It must do no I/O.
-    #[doc(hidden)]
     fn missing_checks(&self, apex: &OwnerName, changes: &[Change]) -> usize {
         let _ = (apex, changes);
         0
     }
 
     /// The time to create this many health checks, if none of the provider's rate limit is used up yet.
-    #[doc(hidden)]
     fn check_creation_time(&self, checks: usize) -> Duration {
         let _ = checks;
         Duration::ZERO
     }
 
     /// True if the provider itself stops answering with this set when its target fails.
-    #[doc(hidden)]
     fn monitors(&self, set: &RecordSet) -> bool {
         let _ = set;
         false
@@ -238,13 +225,11 @@ pub trait Publisher: Send + Sync + 'static {
 
     /// The lease that lets one linked site at a time publish, if the provider stores one. Without it, only the
     /// coordinator publishes.
-    #[doc(hidden)]
     fn lease_store(&self) -> Option<&dyn LeaseStore> {
         None
     }
 
     /// The registry of ownership records, if the provider can store delegations.
-    #[doc(hidden)]
     fn registry(&self) -> Option<&TxtRegistry> {
         None
     }

@@ -96,14 +96,12 @@ impl EngineSource {
 
     /// Selects the split-horizon view to read. If the engine has views and none is selected, the source returns no
     /// names.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_view(self, view: Option<&str>) -> Self {
         Self { view: view.map(str::to_owned), ..self }
     }
 
     /// Leaves out these levels.
-    #[doc(hidden)]
     #[must_use]
     pub fn omitting(self, omitted: OmittedLevels) -> Self {
         Self { omitted, ..self }
@@ -293,7 +291,6 @@ impl Publishing {
     }
 
     /// Like [`Publishing::start_with`]. `configure` can give each zone a lease, or make it a dry run.
-    #[doc(hidden)]
     pub fn start_at_site(
         destinations: Vec<Destination>,
         manager: &ManagerId,
@@ -321,14 +318,12 @@ impl Publishing {
     }
 
     /// Sets the views that the sources of names read.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_views(self, views: PublisherViews) -> Self {
         Self { views, ..self }
     }
 
     /// The view of each publisher.
-    #[doc(hidden)]
     pub fn views(&self) -> &PublisherViews {
         &self.views
     }
@@ -357,7 +352,6 @@ impl Publishing {
 
     /// Passes the current state of the linked sites to every publishing lease. Call this before the engine is read
     /// again.
-    #[doc(hidden)]
     pub fn set_view(&self, view: &Arc<SiteView>) {
         for lease in self.zones.iter().filter_map(|(_, _, handle)| handle.lease.as_ref()) {
             lease.set_view(view.clone());
@@ -365,7 +359,6 @@ impl Publishing {
     }
 
     /// The status of the lease of each publisher and zone. [`Publishing::changes`] reports its changes.
-    #[doc(hidden)]
     pub fn leases(&self) -> Vec<(String, OwnerName, LeaseStatus)> {
         let leases = self.zones.iter().filter_map(|(publisher, apex, handle)| {
             Some((publisher.clone(), apex.clone(), handle.lease.as_ref()?.status()))
@@ -374,13 +367,11 @@ impl Publishing {
     }
 
     /// The site that publishes each zone at each publisher, if that is known.
-    #[doc(hidden)]
     pub fn holders(&self) -> Vec<(String, OwnerName, Option<SiteName>)> {
         self.leases().into_iter().map(|(publisher, apex, lease)| (publisher, apex, lease.holder)).collect()
     }
 
     /// Each zone with its publisher, in the order of the settings.
-    #[doc(hidden)]
     pub fn publishers(&self) -> impl Iterator<Item = (&Arc<dyn Publisher>, &OwnerName)> {
         self.destinations.iter().flat_map(|one| one.zones.iter().map(|apex| (&one.publisher, apex)))
     }
@@ -418,7 +409,6 @@ impl Publishing {
     }
 
     /// The hold that has this checksum or had it until recently, whichever zone it is in.
-    #[doc(hidden)]
     pub fn hold(&self, checksum: &str) -> Option<CurrentHold> {
         self.zones.iter().find_map(|(_, _, handle)| handle.hold(checksum))
     }
@@ -443,7 +433,6 @@ impl Publishing {
     }
 
     /// Like [`Publishing::in_force`], for each publisher and zone. A wait ends only at the site that publishes there.
-    #[doc(hidden)]
     pub fn in_force_each(&self, drained: &DrainedNames) -> Vec<(String, OwnerName, BoxFuture<'static, Ttl>)> {
         let waits = self.zones.iter().filter_map(|(publisher, apex, handle)| {
             let zones = (!handle.cuts.delegations_only).then_some(apex).into_iter().chain(&handle.cuts.zones);
@@ -476,14 +465,12 @@ impl Publishing {
     }
 
     /// Like [`Publishing::limitations`], with their severities.
-    #[doc(hidden)]
     pub fn rated_limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> SortedSet<RatedLimitation> {
         let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
         written.filter_map(|(_, apex, handle)| Some(handle.limitations.rated_at(names.get(apex)?))).flatten().collect()
     }
 
     /// The findings about the published names of a zone, as of the last plan or preview.
-    #[doc(hidden)]
     pub fn notices(&self, publisher: &str, apex: &OwnerName) -> Vec<Diagnostic> {
         self.handle(publisher, apex)
             .map(|handle| handle.notices.findings(publisher, apex, handle.is_dry_run))
@@ -491,7 +478,6 @@ impl Publishing {
     }
 
     /// Like [`Publishing::notices`], separated by who has to act.
-    #[doc(hidden)]
     pub fn notices_by_owner(&self, publisher: &str, apex: &OwnerName) -> NoticesByOwner {
         self.handle(publisher, apex)
             .map(|handle| handle.notices.by_owner(publisher, apex, handle.is_dry_run))
@@ -499,14 +485,12 @@ impl Publishing {
     }
 
     /// The record set quota usage of a zone that this replica reconciles, including its pending changes.
-    #[doc(hidden)]
     pub fn usage(&self, publisher: &str, apex: &OwnerName) -> Option<ZoneUsage> {
         let handle = self.handle(publisher, apex).filter(|handle| handle.report.borrow().leading)?;
         handle.inbox.usage.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The task of a zone at a publisher.
-    #[doc(hidden)]
     pub fn handle(&self, publisher: &str, apex: &OwnerName) -> Option<&ZoneHandle> {
         self.zones.iter().find(|(name, zone, _)| name == publisher && zone == apex).map(|(_, _, handle)| handle)
     }
@@ -517,7 +501,6 @@ impl Publishing {
     }
 
     /// The estimated seconds to send the queued changes, for each publisher and zone.
-    #[doc(hidden)]
     pub fn backlogs(&self) -> impl Iterator<Item = (&str, &OwnerName, u64)> {
         self.zones
             .iter()
@@ -525,7 +508,6 @@ impl Publishing {
     }
 
     /// Each publisher and zone that is behind the answers.
-    #[doc(hidden)]
     pub fn lags(&self) -> Vec<(String, OwnerName, Lag)> {
         self.published().filter_map(|(name, apex, handle)| Some((name.clone(), apex.clone(), handle.lag()?))).collect()
     }
@@ -542,7 +524,6 @@ impl Publishing {
     }
 
     /// Like [`Publishing::conditions`], with the names that the record has in each publisher's view.
-    #[doc(hidden)]
     pub fn record_conditions(&self, engine: &Engine, record: &RecordId) -> BTreeMap<String, PublishedCondition> {
         let in_view =
             |view: &ServedView<'_>| self.conditions_at(&view.names_by_zone(record), |one| self.views.reads(view, one));
@@ -586,14 +567,12 @@ impl Publishing {
     }
 
     /// Each managed delegation: its publisher, the zone, and the task of the parent.
-    #[doc(hidden)]
     pub fn delegations(&self) -> impl Iterator<Item = (&str, &OwnerName, &ZoneHandle)> {
         let zones = self.zones.iter();
         zones.flat_map(|(name, _, handle)| handle.cuts.zones.iter().map(move |zone| (name.as_str(), zone, handle)))
     }
 
     /// The reports of the publishers that have this zone in `zones`.
-    #[doc(hidden)]
     pub fn reports_of(&self, apex: &OwnerName) -> Vec<ZoneReport> {
         self.published()
             .filter(|(_, zone, _)| zone == apex)

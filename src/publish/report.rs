@@ -193,7 +193,6 @@ impl ZoneReport {
     }
 
     /// The last error as a finding, with its remedy.
-    #[doc(hidden)]
     pub fn failure(&self) -> Option<Diagnostic> {
         let error = self.last_error.as_deref()?;
         let (cause, remedy) = match self.last_error_kind {
@@ -237,7 +236,6 @@ impl ZoneReport {
     }
 
     /// The condition of a zone that is delegated from this one.
-    #[doc(hidden)]
     pub fn delegation_condition(&self, zone: &OwnerName) -> PublishedCondition {
         if self.last_error.is_some() || !self.leading || self.comparisons == 0 {
             return self.zone_condition();

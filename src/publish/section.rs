@@ -22,7 +22,6 @@ pub enum Overlap {
 
 /// An error in the settings of a provider. As text, it is `KEY: message; help: advice`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SettingError {
     /// The path within the provider's section, such as `ownership.suffix`; empty for the whole section.
     pub key: String,
@@ -143,7 +142,7 @@ mod tests {
     use serde::Deserialize;
     use serde_json::json;
 
-    use crate::read_section;
+    use super::parse_section;
 
     #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
     #[serde(rename_all = "camelCase", default)]
@@ -153,9 +152,14 @@ mod tests {
         ownership: crate::ownership::OwnershipSettings,
     }
 
+    fn read_keys(section: &serde_json::Value, help: &[(&str, &str)]) -> (Keys, Vec<String>) {
+        let (keys, errors) = parse_section(section, help);
+        (keys, errors.iter().map(ToString::to_string).collect())
+    }
+
     #[test]
     fn quotes_and_case_do_not_matter_and_a_nested_error_has_its_key() {
-        let read = |section| read_section::<Keys>(&section, &[("batch", "a number"), ("ownership", "a mapping")]);
+        let read = |section| read_keys(&section, &[("batch", "a number"), ("ownership", "a mapping")]);
         let loose =
             read(json!({"batch": "30", "ownership": {"write": "TRUE", "prefix": "a-, b-", "formerOwners": [7, 8]}}));
         let strict = read(
@@ -169,7 +173,7 @@ mod tests {
     #[test]
     fn all_errors_are_reported_with_their_keys() {
         let section = json!({"batch": 256, "tls": true, "zonetype": "x", "zoneType": "y"});
-        let (read, errors) = read_section::<Keys>(&section, &[("zoneType", "a word"), ("batch", "1 to 255")]);
+        let (read, errors) = read_keys(&section, &[("zoneType", "a word"), ("batch", "1 to 255")]);
         assert_eq!(read, Keys { zone_type: "y".to_owned(), ..Keys::default() });
         assert_eq!(
             errors,

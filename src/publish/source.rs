@@ -38,14 +38,12 @@ pub trait WantedSource: Send + Sync + 'static {
     }
 
     /// Like [`WantedSource::routed_names`], with the provider annotations of external-dns.
-    #[doc(hidden)]
     fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
         self.routed_names(apex, owners).map(AnnotatedNames::from)
     }
 
     /// Takes CNAMEs as pairs of name and target, and returns the names whose addresses would not follow that target.
     /// Their takeover is held.
-    #[doc(hidden)]
     fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
         let _ = cnames;
         Vec::new()
@@ -53,7 +51,6 @@ pub trait WantedSource: Send + Sync + 'static {
 
     /// Returns the CNAME for each of these names whose written targets differ. It leads to the oldest target that can
     /// serve, and is published where the private addresses of those targets cannot be.
-    #[doc(hidden)]
     fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
         let _ = owners;
         Vec::new()
@@ -61,7 +58,6 @@ pub trait WantedSource: Send + Sync + 'static {
 
     /// The names among `owners` that the `levels` setting omits, with up-to-date records to publish while their
     /// deletion is not allowed.
-    #[doc(hidden)]
     fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
         let _ = owners;
         Vec::new()
@@ -74,7 +70,6 @@ pub trait WantedSource: Send + Sync + 'static {
     }
 
     /// The names among `owners` from which a cordon keeps an object. Their deletion is not delayed.
-    #[doc(hidden)]
     fn cordoned_names(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let _ = owners;
         BTreeSet::new()
@@ -95,28 +90,24 @@ pub trait WantedSource: Send + Sync + 'static {
     }
 
     /// The targets of a name that are known to be down.
-    #[doc(hidden)]
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         let _ = owner;
         BTreeSet::new()
     }
 
     /// The names among `owners` whose workloads stay in DNS even without endpoints, such as those that scale to zero.
-    #[doc(hidden)]
     fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let _ = owners;
         BTreeSet::new()
     }
 
     /// The namespace of each of `owners` that belongs to one. Namespaces take turns in the queue.
-    #[doc(hidden)]
     fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
         let _ = owners;
         BTreeMap::new()
     }
 
     /// The subset of `policies` that were edited after `version`. Linked sites give each edit an increasing version.
-    #[doc(hidden)]
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let _ = (version, policies);
         BTreeSet::new()
@@ -124,21 +115,18 @@ pub trait WantedSource: Send + Sync + 'static {
 
     /// The fields of these policies that route traffic, but are too new for the spec in a [`RoutedName`], such as
     /// `spec.failover.failback`.
-    #[doc(hidden)]
     fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
         let _ = policies;
         SortedMap::new()
     }
 
     /// The client rules at those of `owners` that have any.
-    #[doc(hidden)]
     fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
         let _ = owners;
         SortedMap::new()
     }
 
     /// The delegation of a zone; `None` if the zone is not served.
-    #[doc(hidden)]
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
         let _ = zone;
         None
@@ -152,7 +140,6 @@ pub trait WantedSource: Send + Sync + 'static {
     }
 
     /// Like [`WantedSource::untold_causes`], with typed causes instead of text.
-    #[doc(hidden)]
     fn pending_causes(&self) -> SortedMap<OwnerName, Cause> {
         self.untold_causes().into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect()
     }

@@ -1,5 +1,5 @@
 //! A provider may limit the number of record sets in a zone. This module computes how much of that quota is used, and
-//! reports it with the zone's negative caching TTL. This module is internal to mcdns.
+//! reports it with the zone's negative caching TTL.
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::levels::OmittedLevels;
 
-/// The `view` and `levels` of each entry of `publish.to`, by the name of the entry. It is internal to mcdns.
+/// The `view` and `levels` of each entry of `publish.to`, by the name of the entry.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(transparent)]
 pub struct PublisherViews {

@@ -95,7 +95,6 @@ impl PublishedZone {
     }
 
     /// Also maintains those delegations in the publisher's `delegate` setting whose parent is this zone.
-    #[doc(hidden)]
     #[must_use]
     pub fn delegating(mut self, destination: &Destination) -> Self {
         self.config.cuts = Cuts::of(destination, &self.config.apex);
@@ -103,7 +102,6 @@ impl PublishedZone {
     }
 
     /// Reads and plans, but writes nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn dry_run(mut self) -> Self {
         self.config.is_dry_run = true;
@@ -112,14 +110,12 @@ impl PublishedZone {
 
     /// Publishes only while this site holds the publishing lease, which replaces the leadership given to the
     /// constructor.
-    #[doc(hidden)]
     #[must_use]
     pub fn leased(self, lease: ZoneLease) -> Self {
         Self { leadership: Arc::new(Fence::current(lease)), ..self }
     }
 
     /// Applies the provider's delay for deletions. The caller must plan the names that are [due](Self::due).
-    #[doc(hidden)]
     #[must_use]
     pub fn delaying_deletions(self) -> Self {
         Self { delayed: (!self.config.is_dry_run).then(DelayedDeletions::default), ..self }
@@ -178,13 +174,11 @@ impl PublishedZone {
     }
 
     /// The findings about names that are published. Every plan and preview updates them.
-    #[doc(hidden)]
     pub fn notices(&self) -> Vec<Diagnostic> {
         self.notices.findings(self.config.publisher.name(), &self.config.apex, self.config.is_dry_run)
     }
 
     /// Like [`Self::notices`], separated by who has to act.
-    #[doc(hidden)]
     pub fn notices_by_owner(&self) -> NoticesByOwner {
         self.notices.by_owner(self.config.publisher.name(), &self.config.apex, self.config.is_dry_run)
     }

@@ -10,8 +10,6 @@
 //! has two objects, called slots. The writer fills the slots that the index does not refer to, and then replaces the
 //! index. That last write commits the version, so a reader sees all of a change or none of it, even if the writer
 //! crashes.
-//!
-//! This crate is internal to mcdns, and its API may change in any release.
 
 mod copy;
 pub mod gzip;

@@ -273,27 +273,9 @@ struct WirePolicy {
     workload: WireRecord,
     cluster: ClusterName,
     source: String,
-    #[serde(with = "released_spec")]
+    #[serde(with = "mcdns_model::stored::reported_policy")]
     policy: Arc<Policy>,
     pools: Option<BTreeSet<ClusterName>>,
-}
-
-/// Encodes the tiers and weights of a [`ClientPolicy`] with the public `TrafficPolicy` type of earlier mcdns versions,
-/// which defines this part of the format.
-#[allow(deprecated, reason = "the format consists of the released type")]
-mod released_spec {
-    use std::sync::Arc;
-
-    use mcdns_model::{compat::TrafficPolicy, traffic::Policy};
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    pub(super) fn serialize<S: Serializer>(policy: &Policy, serializer: S) -> Result<S::Ok, S::Error> {
-        TrafficPolicy::from(policy).serialize(serializer)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<Policy>, D::Error> {
-        Ok(Arc::new(TrafficPolicy::deserialize(deserializer)?.without_targets()))
-    }
 }
 
 impl Slot {

@@ -1,12 +1,11 @@
 //! The event loop of an agent: a site that watches its clusters and reports them to linked servers, but serves no DNS.
 
 use crate::{
-    Inbox, State,
+    Commit, Components, Inbox, Input, State, Subscriber,
     clock::ClockReading,
     error_chain,
     event_loop::{first, next_tick, stop_subscribers},
     handle::Request,
-    internal::{Commit, Components, Input, Subscriber},
     sleep_until,
 };
 

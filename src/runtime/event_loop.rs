@@ -24,15 +24,15 @@ use tokio::{
 use tracing::field::Empty;
 
 use crate::{
-    DnsServer, Inbox, Sockets, SourceId, StartError, State,
+    Change, Commit, DnsServer, Inbox, Input, Setup, Sockets, Source, SourceEvent, SourceId, SourceStatus, StartError,
+    State, Subscriber,
     clock::ClockReading,
     error_chain, faults,
     handle::Request,
     handover::{HandoverRequest, HandoverSender},
-    internal::{Change, Commit, Input, Setup, Source, SourceEvent, SourceStatus, Subscriber, open_state},
     journal::{STATE_DIRECTORY, damage_event},
     log::changed_names,
-    now,
+    now, open_state,
     publishers::LimitationReporter,
     reload::Reload,
     sleep_until,

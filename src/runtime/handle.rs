@@ -14,10 +14,7 @@ use mcdns_publish::Publishing;
 use mcdns_serve::{PolicyStore, SnapshotStore};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::{
-    SourceId, State, Status,
-    internal::{Commit, Input, ProblemList, SourceEvent, SourceStatus},
-};
+use crate::{Commit, Input, ProblemList, SourceEvent, SourceId, SourceStatus, State, Status};
 
 /// Sends commands to the runtime and reads its state. Requests return `None` once the runtime has stopped.
 #[derive(Debug, Clone)]
@@ -89,7 +86,6 @@ impl RuntimeHandle {
     }
 
     /// The list of problems, at most ten seconds old. This never waits for the engine.
-    #[doc(hidden)]
     pub fn problems(&self) -> Arc<ProblemList> {
         self.problems.borrow().clone()
     }
@@ -119,7 +115,7 @@ impl RuntimeHandle {
         let _ = self.requests.send(Request::Command(input, Box::new(|_, _| {})));
     }
 
-    /// Queues the status of a component that is not a [`Source`](crate::internal::Source).
+    /// Queues the status of a component that is not a [`Source`](crate::Source).
     pub fn report_status(&self, component: SourceId, status: SourceStatus) {
         self.submit(Input::Source(SourceEvent::new(component, Vec::new(), Some(status))));
     }

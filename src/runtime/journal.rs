@@ -13,14 +13,11 @@ use mcdns_model::{
 };
 use mcdns_report::{Objects, Version};
 use mcdns_sites::{Roster, SavedRoster};
-use mcdns_state::{Change, History, HistoryLimits, StateDirectory, StateError, StateWarning, internal::Recovered};
+use mcdns_state::{Change, History, HistoryLimits, Recovered, StateDirectory, StateError, StateWarning};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{
-    RuntimeHandle, SourceId,
-    internal::{SourceEvent, SourceStatus},
-};
+use crate::{RuntimeHandle, SourceEvent, SourceId, SourceStatus};
 
 /// Reports findings about the state directory.
 pub(crate) const STATE_DIRECTORY: SourceId = SourceId("state directory");

@@ -15,13 +15,9 @@
 //! and read the content when they are ready to write. Their writes are rate-limited, so rendering every intermediate
 //! state would be wasted work.
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
 mod agent;
 mod clock;
 mod commit;
-#[cfg_attr(clippy, deprecated = "the program uses only their replacements")]
-mod compat;
 mod event_loop;
 mod exchange;
 pub mod faults;
@@ -48,47 +44,34 @@ use std::{error::Error, time::SystemTime};
 
 use mcdns_model::Timestamp;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use compat::{
-    Change, Commit, Components, Input, OpenState, Setup, Source, SourceEvent, SourceStatus, Subscriber, open_state,
-};
 pub use event_loop::Runtime;
 pub use handle::{Inbox, RuntimeHandle};
 
+pub use agent::run_agent;
+pub use commit::{Commit, Subscriber};
+pub use event_loop::Components;
+pub use exchange::{ChangedItems, HoldsExchange};
+pub use gaps::{Action, Gap};
+pub use journal::{OpenState, open_state, saved_report, saved_sites};
 pub use log::ChangeLog;
 pub use mcdns_catalog::Note;
-#[allow(deprecated, reason = "the released path")]
-pub use mcdns_catalog::Published;
 pub use overlay::Overlay;
+pub use problem_log::ProblemLog;
 pub use problem_log::log_findings;
+pub use problems::{
+    Audience, Extent, Identity, MAX_CONSEQUENCES, Problem, ProblemList, Repetition, Root, TOGETHER_MILLIS, Topic,
+    mark_repeats,
+};
 pub use publishers::{Publishers, policy_limitations};
+pub use publishers::{lease_check::check_leases, site_view};
+pub use readiness::ServerReadiness;
 pub use server::{DnsServer, Sockets, StartError};
+pub use site_rounds::load_sites;
+pub use source::{Change, Source, SourceEvent, SourceStatus};
 pub use source::{InitialSync, SourceId, changed, receive};
+pub use state::{Input, Setup};
 pub use state::{Role, State};
 pub use status::Status;
-
-/// The replacements of the public types that are kept for compatibility, for use by the crates of mcdns only.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::{
-        agent::run_agent,
-        commit::{Commit, Subscriber},
-        event_loop::Components,
-        exchange::{ChangedItems, HoldsExchange},
-        gaps::{Action, Gap},
-        journal::{OpenState, open_state, saved_report, saved_sites},
-        problem_log::ProblemLog,
-        problems::{
-            Audience, Extent, Identity, MAX_CONSEQUENCES, Problem, ProblemList, Repetition, Root, TOGETHER_MILLIS,
-            Topic, mark_repeats,
-        },
-        publishers::{lease_check::check_leases, site_view},
-        readiness::ServerReadiness,
-        site_rounds::load_sites,
-        source::{Change, Source, SourceEvent, SourceStatus},
-        state::{Input, Setup},
-    };
-}
 
 /// The current wall-clock time.
 pub fn now() -> Timestamp {

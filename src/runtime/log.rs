@@ -5,10 +5,7 @@ use std::time::{Duration, Instant};
 use mcdns_engine::Update;
 use mcdns_model::check::Finding;
 
-use crate::{
-    SourceId, State,
-    internal::{Commit, Subscriber},
-};
+use crate::{Commit, SourceId, State, Subscriber};
 
 /// The maximum number of lines per [`WINDOW`]. A thousand endpoint changes per second would otherwise fill the disk.
 const MAX_LINES: u32 = 10;

@@ -12,8 +12,7 @@ use mcdns_model::{
 };
 
 use crate::{
-    RuntimeHandle, SourceId, State,
-    internal::{Commit, Subscriber},
+    Commit, RuntimeHandle, SourceId, State, Subscriber,
     problems::{Identity, Problem, ProblemList},
 };
 

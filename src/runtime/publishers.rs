@@ -38,11 +38,7 @@ use tokio::sync::watch;
 use self::drains::Confirmations;
 pub(crate) use self::limitations::LimitationReporter;
 pub use self::{lease::site_view, limitations::policy_limitations};
-use crate::{
-    RuntimeHandle, SourceId, State,
-    internal::{Action, Commit, Input, SourceStatus, Subscriber},
-    sleep_until,
-};
+use crate::{Action, Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber, sleep_until};
 
 /// How long the start waits for the host names of load balancers to resolve. Names that depend on an unresolved host
 /// name are left unchanged in any case; the wait avoids findings that would end a moment later.
@@ -115,21 +111,18 @@ impl Publishers {
     }
 
     /// Gives each publisher its view.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_views(self, views: PublisherViews) -> Self {
         Self { views, ..self }
     }
 
     /// Names the publishers that write nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_dry_runs(self, dry_runs: BTreeSet<String>) -> Self {
         Self { dry_runs, ..self }
     }
 
     /// Sets the thresholds of the publishers' deletion guard.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_guard(self, guard: GuardOptions) -> Self {
         Self { guard, ..self }

@@ -195,6 +195,6 @@ mod tests {
         engine.load(&local, Some(NOW));
         let mut sites = Sites::default();
         load_sites(&mut sites, &mut engine, local, NOW);
-        assert_eq!((engine.record_ids().count(), sites.config.findings().len()), (10, 0));
+        assert_eq!((engine.inspect().record_ids().count(), sites.config.findings().len()), (10, 0));
     }
 }

@@ -47,7 +47,6 @@ impl SourceId {
     pub const PUBLISHERS: Self = Self("publishers");
     /// Repeats findings of the engine with a more precise help, which the list of problems then shows. It has no
     /// problems of its own.
-    #[doc(hidden)]
     pub const ADVICE: Self = Self("advice");
     pub(crate) const CATALOG: Self = Self("catalog");
     pub(crate) const SETTINGS: Self = Self("settings");

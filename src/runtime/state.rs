@@ -39,9 +39,8 @@ use mcdns_state::{History, StateError};
 use self::gaps::AddressWait;
 pub use self::setup::Setup;
 use crate::{
-    Overlay, SourceId, error_chain, faults,
+    Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, error_chain, faults,
     gaps::{Action, Gap, Permissions},
-    internal::{Change, Commit, OpenState, SourceEvent, SourceStatus},
     journal::{Journal, LISTS_NOTE},
     reports::Reports,
     site_rounds,

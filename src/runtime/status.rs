@@ -1,9 +1,6 @@
 //! The statuses of all sources, and the summary of the whole server.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, OnceLock},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::HoldSummary;
 use mcdns_model::{
@@ -13,10 +10,7 @@ use mcdns_model::{
 use mcdns_serve::Condition;
 use mcdns_state::StateDirectory;
 
-use crate::{
-    InitialSync, SourceId,
-    internal::{Commit, SourceStatus},
-};
+use crate::{Commit, InitialSync, SourceId, SourceStatus};
 
 /// A summary as of the last input that the runtime processed, which can be read without waiting for the engine.
 #[derive(Debug, Clone, Default)]
@@ -41,8 +35,6 @@ pub struct Status {
 
 #[derive(Debug, Default)]
 pub(crate) struct SourceStatuses {
-    #[allow(deprecated, reason = "the released methods lend these out")]
-    pub(crate) released_findings: OnceLock<SortedMap<SourceId, Vec<mcdns_model::compat::Diagnostic>>>,
     /// The statuses, without the findings that [report only staleness](Diagnostic::reports_only_staleness).
     pub(crate) by_id: SortedMap<SourceId, SourceStatus>,
     /// The findings that leave data out of date. They are read after every input, so they are indexed here.
@@ -54,7 +46,6 @@ impl SourceStatuses {
     /// Replaces a status, and adds the new findings and the affected records to `commit`. Returns true if the findings
     /// changed.
     pub(crate) fn set(&mut self, source: SourceId, mut status: SourceStatus, commit: &mut Commit) -> bool {
-        self.released_findings.take();
         let stale = status.findings.iter().filter(|finding| finding.is_stale);
         self.stale.insert(source, stale.cloned().collect());
         status.findings.retain(|finding| !finding.reports_only_staleness());

@@ -102,7 +102,6 @@ fn keep_only_group(_: Gid) -> Result<(), Errno> {
 }
 
 /// Looks up the user and the group as [`drop_privileges`] does, and changes nothing. Not part of the public API.
-#[doc(hidden)]
 pub fn find_account(user: &str, group: Option<&str>) -> Result<(Uid, Gid), PrivilegeError> {
     let (uid, own_group) = find_user(user)?;
     let gid = match group {

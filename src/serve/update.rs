@@ -28,7 +28,6 @@ const QUEUE_CAPACITY: usize = 256;
 
 /// A correctly signed update.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct UpdateRequest {
     /// The whole message.
     pub message: Vec<u8>,

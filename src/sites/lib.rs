@@ -22,8 +22,6 @@
 //! | statement | Any other keyed value in a report, such as a configuration object, a cordon or a dynamic record |
 //! | export | The addresses and endpoint counts of one workload in one cluster |
 //! | hold | A mass deletion that does not take effect until it is released or the objects begin to return |
-//!
-//! This crate is internal to mcdns, and its API is not stable.
 
 mod agent_limits;
 mod changes;

@@ -7,9 +7,6 @@
 //! Changes take effect as in a federation directory: at once after a rename, on close after an in-place write, and
 //! after one second if the file is emptied. If it is missing or unreadable, the last known state stays, with a finding.
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::files::{Hosts, parse};
-
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
@@ -127,18 +124,10 @@ impl HostsFile {
 
     /// Follows the file on a thread of its own until the [`Follower`] is dropped or the receiver is gone.
     pub fn follow(self, sender: Sender<FileBatch>) -> io::Result<Follower> {
-        self.follow_with(sender, std::convert::identity)
-    }
-
-    pub(crate) fn follow_with<T: Send + 'static>(
-        self,
-        sender: Sender<T>,
-        message: fn(FileBatch) -> T,
-    ) -> io::Result<Follower> {
         let (stop, notifications) = mpsc::channel();
         let watches = if Watches::SUPPORTED { Watches::start(stop.clone()).ok() } else { None };
         let mut watcher = HostsWatcher { hosts: self, pending: Pending::new(EMPTY_DELAY), watches, steps: Vec::new() };
-        Follower::spawn("hosts", stop, move || watcher.run(&notifications, &sender, message))
+        Follower::spawn("hosts", stop, move || watcher.run(&notifications, &sender))
     }
 
     /// Applies new file content. Returns the changes, or `None` if both objects and findings are unchanged.
@@ -211,7 +200,7 @@ struct HostsWatcher {
 const FILE: &str = "file";
 
 impl HostsWatcher {
-    fn run<T>(&mut self, notifications: &Receiver<WatchMessage>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
+    fn run(&mut self, notifications: &Receiver<WatchMessage>, sender: &Sender<FileBatch>) {
         let mut next_check = Instant::now();
         loop {
             let now = Instant::now();
@@ -221,7 +210,7 @@ impl HostsWatcher {
                 self.rewatch();
                 let batch = self.check(is_notified, gone, now);
                 if let Some(batch) = batch
-                    && sender.blocking_send(message(batch)).is_err()
+                    && sender.blocking_send(batch).is_err()
                 {
                     return;
                 }
@@ -330,16 +319,13 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 mod tests {
     use tokio::sync::mpsc;
 
-    use mcdns_model::Observation;
-
     use super::*;
-    use crate::directory::Batch;
 
     fn parsed(text: &[u8]) -> (Vec<String>, Vec<String>) {
-        let hosts = parse(text, &"hosts".into());
+        let (names, findings) = parse_entries(text, &"hosts".into());
         let name =
             |(name, (addresses, line)): (&String, &(BTreeSet<IpAddr>, u32))| format!("{line} {name} {addresses:?}");
-        (hosts.names.iter().map(name).collect(), hosts.findings.iter().map(ToString::to_string).collect())
+        (names.iter().map(name).collect(), findings.iter().map(ToString::to_string).collect())
     }
 
     #[test]
@@ -376,9 +362,9 @@ mod tests {
         let (cut, pipe) = (directory.path().join("cut"), directory.path().join("pipe"));
         fs::write(&cut, &wide[..wide.len() - 1]).expect("a file");
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
-        let error = |path: &Path| HostsFile::open(path).expect_err("unreadable").to_string();
+        let error = |path: &Path| HostsFile::new(path).load().expect_err("unreadable").to_string();
         assert_eq!([error(&cut), error(&pipe)], ["the text is not valid UTF-16", "it is not a regular file"]);
-        assert!(HostsFile::open("/dev/null").is_ok());
+        assert!(HostsFile::new("/dev/null").load().is_ok());
     }
 
     #[test]
@@ -400,7 +386,7 @@ mod tests {
         );
     }
 
-    fn changes(batch: &Batch) -> Vec<String> {
+    fn changes(batch: &FileBatch) -> Vec<String> {
         let state = |observation: &Observation| if observation.object.is_some() { '+' } else { '-' };
         batch.observations.iter().map(|observation| format!("{}{}", state(observation), observation.key.name)).collect()
     }
@@ -410,13 +396,14 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("hosts");
         fs::write(&path, "192.0.2.1 a.example b.example\n").expect("a file");
-        let (mut hosts, batch) = HostsFile::open(&path).expect("a file");
+        let mut hosts = HostsFile::new(&path);
+        let batch = hosts.load().expect("a file");
         assert_eq!(changes(&batch), ["+a.example", "+b.example"]);
-        assert_eq!(changes(&hosts.scan().expect("a scan")), Vec::<String>::new());
+        assert_eq!(changes(&hosts.load().expect("a scan")), Vec::<String>::new());
         fs::write(&path, "192.0.2.1 a.example\n192.0.2.3 c.example\n").expect("a file");
         let mut again = HostsFile::new(&path);
-        again.adopt(batch.observations.into_iter().filter_map(|seen| Some((seen.key, seen.object?))));
-        assert_eq!(changes(&again.scan().expect("a scan")), ["+a.example", "-b.example", "+c.example"]);
+        again.recover(batch.observations.into_iter().filter_map(|seen| Some((seen.key, seen.object?))));
+        assert_eq!(changes(&again.load().expect("a scan")), ["+a.example", "-b.example", "+c.example"]);
     }
 
     #[test]
@@ -424,9 +411,10 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("hosts");
         fs::write(&path, "192.0.2.1 a.example\n").expect("a file");
-        let (hosts, _) = HostsFile::open(&path).expect("a file");
+        let mut hosts = HostsFile::new(&path);
+        hosts.load().expect("a file");
         let (sender, mut batches) = mpsc::channel(8);
-        let _follower = hosts.watch(sender).expect("a thread");
+        let _follower = hosts.follow(sender).expect("a thread");
         let mut next = move || {
             let deadline = Instant::now() + Duration::from_secs(20);
             loop {

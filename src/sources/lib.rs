@@ -12,8 +12,6 @@
 //! Unreadable never means empty: the last known state stays until a read succeeds. Kubernetes types are confined to
 //! this crate, and so are topology labels (`topology.rs`).
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
 pub mod directory;
 pub mod hosts;
 pub mod inputs;
@@ -26,37 +24,29 @@ pub mod resolver;
 pub mod skydns;
 pub mod webhook;
 
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 mod lookup;
 mod nacos;
 mod topology;
 
-/// Items for other mcdns crates, including the current versions of those that `compat` wraps. Not a stable interface.
-#[doc(hidden)]
-pub mod internal {
-    use std::sync::Arc;
+use std::sync::Arc;
 
-    use mcdns_model::{Object, ObjectKey};
+use mcdns_model::{Object, ObjectKey};
 
-    pub use crate::{
-        directory::{batch::FileBatch, strays::unused_hosts_file},
-        inputs::{contexts::ContextSource, geoip::read_geoip},
-        kubernetes::{
-            batch::KubernetesBatch,
-            contexts::Contexts,
-            host_status::member_objects,
-            inventory_list::add_inventories,
-            site_report::read_report,
-            sites::{SiteReader, one_shot::read_sites},
-        },
-        lookup::{MemberObjects, get_object},
-        objects::{
-            api_object::{read_listed, read_objects},
-            traffic::validate_drain,
-        },
-    };
+pub use directory::{batch::FileBatch, strays::unused_hosts_file};
+pub use inputs::{contexts::ContextSource, geoip::read_geoip};
+pub use kubernetes::{
+    batch::KubernetesBatch,
+    contexts::Contexts,
+    host_status::member_objects,
+    inventory_list::add_inventories,
+    site_report::read_report,
+    sites::{SiteReader, one_shot::read_sites},
+};
+pub use lookup::{MemberObjects, get_object};
+pub use objects::{
+    api_object::{read_listed, read_objects},
+    traffic::validate_drain,
+};
 
-    /// Objects from the state directory. A source keeps them until it observes their deletion.
-    pub type RecoveredObjects = Vec<(ObjectKey, Arc<Object>)>;
-}
+/// Objects from the state directory. A source keeps them until it observes their deletion.
+pub type RecoveredObjects = Vec<(ObjectKey, Arc<Object>)>;

@@ -21,7 +21,7 @@ use mcdns_model::{
     check::{Diagnostic, Finding, FindingCode, Reason, Severity},
     collections::SortedMap,
 };
-use mcdns_runtime::{Note, internal::OpenState, sleep_until};
+use mcdns_runtime::{Note, OpenState, sleep_until};
 use mcdns_state::StateDirectory;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -34,20 +34,15 @@
 //! * A disk that fails is reported once, tried again, and never keeps the program from serving.
 //! * The only secrets here are DNSSEC keys. Every file is accessible to this user only.
 
-#![cfg_attr(test, allow(deprecated, reason = "tests cover the released interface too"))]
-
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 mod differences;
 mod documents;
 mod files;
 mod hex_digest;
 mod history;
-#[doc(hidden)]
-pub mod internal;
 mod lines;
 mod lock;
 mod observations;
+mod recovered;
 mod segments;
 mod serials;
 mod status;
@@ -76,10 +71,9 @@ use status::StatusTracker;
 use thiserror::Error;
 use writer::{Queue, Writer};
 
-#[allow(deprecated, reason = "the released paths")]
-pub use compat::Recovered;
 pub use differences::{Chain, Published};
 pub use history::{Change, History, HistoryLimits};
+pub use recovered::Recovered;
 pub use serials::Serials;
 pub use status::{Area, Problem, StateStatus};
 
@@ -148,10 +142,7 @@ pub struct StateDirectory {
 
 impl StateDirectory {
     /// Locks the directory (created if missing, accessible to this user only) and reads what is in it.
-    pub fn recover(
-        path: &Path,
-        limits: HistoryLimits,
-    ) -> Result<(Self, internal::Recovered, Vec<StateWarning>), StateError> {
+    pub fn recover(path: &Path, limits: HistoryLimits) -> Result<(Self, Recovered, Vec<StateWarning>), StateError> {
         files::create_directory(path).map_err(|source| StateError::Create { path: path.to_owned(), source })?;
         let lock = Arc::new(Mutex::new(Some(lock::acquire(path)?)));
         let mut warnings = Vec::new();
@@ -189,7 +180,7 @@ impl StateDirectory {
         };
         let thread = thread::Builder::new().name("mcdns-state".to_owned()).spawn(move || writer.run());
         let writer = Mutex::new(Some(thread.map_err(StateError::Thread)?));
-        let recovered = internal::Recovered {
+        let recovered = Recovered {
             objects: known.objects,
             notes: known.notes,
             serials: serials.clone(),
@@ -220,8 +211,7 @@ impl StateDirectory {
         self.record_note_with(key, || value);
     }
 
-    /// Like [`StateDirectory::record_note`], but a burst of changes computes only the last value. Not a stable API.
-    #[doc(hidden)]
+    /// Like [`StateDirectory::record_note`], but a burst of changes computes only the last value.
     pub fn record_note_with(&self, key: &str, value: impl FnOnce() -> serde_json::Value + Send + 'static) {
         self.queue.push_note(key, std::sync::LazyLock::new(Box::new(value)));
     }

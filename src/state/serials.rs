@@ -199,19 +199,16 @@ impl Serials {
     }
 
     /// The highest serial that the zone may have had, in this run or an earlier one.
-    #[doc(hidden)]
     pub fn highest(&self, apex: &OwnerName) -> Option<Serial> {
         self.inner().table.zones.get(apex).and_then(|zone| zone.current.or(zone.reserved))
     }
 
     /// The digest of the zone at its current serial or, before it has one, at the last clean shutdown.
-    #[doc(hidden)]
     pub fn digest(&self, apex: &OwnerName) -> Option<u128> {
         self.inner().table.zones.get(apex)?.digest
     }
 
     /// Raises the zone's serial to one more than `serial`, which was not allocated here, and returns the new serial.
-    #[doc(hidden)]
     pub fn skip_past(&self, apex: &OwnerName, serial: Serial) -> Serial {
         self.inner().table.zones.entry(apex.clone()).or_default().current = Some(serial);
         self.advance(apex).unwrap_or(serial.next())

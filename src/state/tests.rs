@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 
 type State = SortedMap<ObjectKey, Arc<Object>>;
 
-fn open(path: &Path) -> (StateDirectory, internal::Recovered, Vec<StateWarning>) {
+fn open(path: &Path) -> (StateDirectory, Recovered, Vec<StateWarning>) {
     StateDirectory::recover(path, HistoryLimits::default()).expect("the directory opens")
 }
 

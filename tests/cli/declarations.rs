@@ -26,7 +26,7 @@ fn fields<'a>(path: &str, schema: &'a Value) -> Vec<(String, &'a Value)> {
 #[test]
 fn policies_accept_every_workload_kind() {
     let kind = &policy_spec()["properties"]["targetRefs"]["items"]["properties"]["kind"];
-    for workload in WorkloadKind::KNOWN.iter().map(|workload| workload.as_str()) {
+    for workload in WorkloadKind::ALL.iter().map(|workload| workload.as_str()) {
         let is_accepted = kind["enum"].as_array().expect("a list").contains(&json!(workload));
         assert!(is_accepted, "add {workload} to src/api/crd/limits/traffic.rs");
         let is_described = kind["description"].as_str().expect("a text").contains(&format!("`{workload}`"));

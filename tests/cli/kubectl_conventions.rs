@@ -22,7 +22,7 @@ fn commands_with_json() -> BTreeSet<String> {
     let has_json = |flag: &clap::Arg| {
         flag.get_short() == Some('o') && flag.get_possible_values().iter().any(|value| value.get_name() == "json")
     };
-    let program = mcdns::internal::CommandLine::command();
+    let program = mcdns::CommandLine::command();
     let commands = program.get_subcommands().filter(|command| command.get_arguments().any(has_json));
     commands.map(|command| command.get_name().to_owned()).collect()
 }

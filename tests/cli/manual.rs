@@ -250,10 +250,9 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
     admin.metrics.add(|families| collect_team_holds(&[zone_report()], |_, _| false, families));
     admin.metrics.add(|families| collect_backlogs([("aws", &zone_report().zone, 0)], families));
     admin.metrics.add(|families| collect_webhook(&[(("/records", "ok"), 1)].into(), 0, families));
-    let publishes = vec![mcdns_admin::internal::SitePublisher::default()];
-    let sites =
-        [mcdns_admin::internal::SiteSummary { last_report: Some(Timestamp(0)), publishes, ..Default::default() }];
-    admin.metrics.add(move |families| mcdns_admin::internal::collect_sites(&sites, Timestamp(0), families));
+    let publishes = vec![mcdns_admin::SitePublisher::default()];
+    let sites = [mcdns_admin::SiteSummary { last_report: Some(Timestamp(0)), publishes, ..Default::default() }];
+    admin.metrics.add(move |families| mcdns_admin::collect_sites(&sites, Timestamp(0), families));
     let probes = mcdns_probe::Statistics { peers: [("https://peer".to_owned(), true)].into(), ..Default::default() };
     admin.metrics.add(move |families| collect_probes(&probes, families));
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");

@@ -90,7 +90,7 @@ fn every_operation_answers_as_the_openapi_document_says() {
     // Only a linked site has items.
     assert_eq!(demo.api("GET sites"), json!([]));
     let schema = &document["paths"]["/sites"]["get"]["responses"]["200"]["content"]["application/json"]["schema"];
-    cases.push(json!([schema, [mcdns_admin::internal::SiteSummary::default()]]));
+    cases.push(json!([schema, [mcdns_admin::SiteSummary::default()]]));
     tested.insert("get /sites".to_owned());
     let paths = document["paths"].as_object().unwrap().iter();
     let all =

@@ -42,7 +42,7 @@ pub(crate) fn code(words: impl IntoIterator<Item = impl AsRef<str>>) -> String {
 
 #[test]
 fn commands_are_those_of_the_parser() {
-    let top = mcdns::internal::CommandLine::command();
+    let top = mcdns::CommandLine::command();
     let rows = top.get_subcommands().map(|command| {
         let positionals = command.get_positionals().map(|argument| match value_name(argument) {
             name if argument.is_required_set() => format!(" {name}"),

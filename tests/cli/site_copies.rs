@@ -6,7 +6,7 @@ use mcdns_model::{
     Resource,
     site::config::{Content, SiteCopy, Stamp},
 };
-use mcdns_sources::{internal::read_listed, objects::RESOURCES};
+use mcdns_sources::{objects::RESOURCES, read_listed};
 use serde_json::{Value, json};
 
 fn read(object: &Value) -> Content {

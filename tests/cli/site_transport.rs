@@ -16,14 +16,8 @@ use mcdns_model::{
 };
 use mcdns_publish::Leadership;
 use mcdns_report::{COPY_NAME, Objects, Planner};
-use mcdns_runtime::{
-    Role, RuntimeHandle, State,
-    internal::{Components, Input, run_agent},
-};
-use mcdns_sources::{
-    inputs::KubernetesSource,
-    internal::{SiteReader, read_report},
-};
+use mcdns_runtime::{Components, Input, Role, RuntimeHandle, State, run_agent};
+use mcdns_sources::{SiteReader, inputs::KubernetesSource, read_report};
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};
 use tokio::{sync::watch, task::JoinSet};

@@ -264,11 +264,10 @@ fn simulate_agrees_with_clusters_that_are_unready() {
 }
 
 #[test]
-#[allow(deprecated, reason = "the test covers the released interface too")]
 fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
     let scratch = Scratch::new();
     let vms = "externalTargets: [{name: vm-1, addresses: [192.0.2.90]}, {name: vm-2, addresses: [192.0.2.91]}]";
-    let (_, mut batch) = Directory::open(federation(&scratch, &[CHECK, vms]), directory::Options::default()).unwrap();
+    let mut batch = Directory::new(federation(&scratch, &[CHECK, vms]), directory::Options::default()).load().unwrap();
     // As if the policy came from a host in which the leader has not published a verdict.
     batch
         .observations
@@ -276,15 +275,16 @@ fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
         .filter_map(|one| one.object.as_mut())
         .for_each(|one| Arc::make_mut(one).origin = None);
     let mut engine = Engine::new(Options::default());
-    engine.observe(&batch.observations, None);
-    let probe = engine.probes().next().unwrap().0.clone();
+    engine.load(&batch.observations, None);
+    let probe = engine.traffic().probe_results().next().unwrap().0.clone();
     let votes = vec![Vote { vantage_point: "tokyo".into(), healthy: false }];
-    engine.observe_probes(
+    engine.apply_probes(
         vec![(probe, ProbeResult { verdict: AddressVerdict::Failing, reason: "timeout".into(), votes })],
+        &[].into(),
         None,
     );
 
-    let explained = json!(engine.explain_traffic(&WEB.parse().unwrap(), &ClientMap::default(), None));
+    let explained = json!(engine.inspect().explain_traffic(&WEB.parse().unwrap(), &ClientMap::default(), None));
     assert_eq!(
         explained["differences"],
         json!(["192.0.2.90 (vm-1) is published, but this server does not answer with it"])

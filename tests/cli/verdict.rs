@@ -254,7 +254,7 @@ fn every_suggested_command_is_a_complete_command_line() {
                 _ if word != "SOA" && word.contains(|one: char| one == '{' || one.is_uppercase()) => "value",
                 _ => word,
             });
-            let error = mcdns::internal::CommandLine::try_parse_from(["mcdns"].into_iter().chain(words)).err();
+            let error = mcdns::CommandLine::try_parse_from(["mcdns"].into_iter().chain(words)).err();
             wrong.extend(
                 error
                     .filter(|error| error.kind() != ErrorKind::DisplayHelp)

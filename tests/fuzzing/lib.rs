@@ -16,9 +16,7 @@ use bolero::{
 };
 use rand_xoshiro::{Xoroshiro128PlusPlus, rand_core::SeedableRng as _};
 
-#[doc(hidden)]
 pub use bolero;
-#[doc(hidden)]
 pub use scale;
 
 /// Calls `$test` with a reference to each of `$count` values of `$generator`: the same ones for the same seed.
@@ -36,14 +34,12 @@ macro_rules! check {
 }
 
 /// True if bolero is asked for its targets, or for a number of runs.
-#[doc(hidden)]
 #[must_use]
 pub fn is_driven() -> bool {
     ["CARGO_BOLERO_SELECT", "BOLERO_RANDOM_ITERATIONS"].iter().any(|name| env::var_os(name).is_some())
 }
 
 /// Calls `test` with values that depend only on `PROPTEST_RNG_SEED`. A value for which it panics is printed.
-#[doc(hidden)]
 pub fn run_briefly<G>(count: u64, generator: &G, mut test: impl FnMut(&G::Output))
 where
     G: ValueGenerator,

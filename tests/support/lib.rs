@@ -4,8 +4,6 @@
 //! Generated input is deterministic: the same arguments give the same bytes on every machine, so measurements are
 //! comparable and failures can be replayed.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
-
 pub mod api_server;
 pub mod cloudflare;
 pub mod countries;

@@ -3,13 +3,11 @@
 //! A planned record set refers to its check by description, because a check that does not exist yet has no ID. Record
 //! sets with equal descriptions share a check.
 
-#![allow(deprecated, reason = "publishers receive the released spec")]
-
 use std::{collections::BTreeSet, fmt::Write as _, net::IpAddr, time::Duration};
 
 use aws_sdk_route53::types::{HealthCheckConfig, HealthCheckType};
 use mcdns_dns::OwnerName;
-use mcdns_model::{compat::HealthCheck, traffic::Protocol};
+use mcdns_model::traffic::{CheckPolicy, Protocol};
 
 /// The two check intervals that Route 53 offers, in seconds. These and the limits below are from the API reference,
 /// `HealthCheckConfig`.
@@ -37,7 +35,7 @@ const SPECIAL_V4: [([u8; 4], u32); 14] = [
 ];
 
 /// Describes the check of an address, or says why Route 53 cannot run it.
-pub(crate) fn of_address(check: &HealthCheck, address: IpAddr) -> Result<String, String> {
+pub(crate) fn of_address(check: &CheckPolicy, address: IpAddr) -> Result<String, String> {
     if !is_public(address) {
         return Err(format!("Route 53 checks only public addresses, and {address} is not one"));
     }
@@ -48,7 +46,7 @@ pub(crate) fn of_address(check: &HealthCheck, address: IpAddr) -> Result<String,
 }
 
 /// Describes the check of a load balancer by its name, which stays valid when its addresses change.
-pub(crate) fn of_host(check: &HealthCheck, host: &OwnerName, addresses: &BTreeSet<IpAddr>) -> Result<String, String> {
+pub(crate) fn of_host(check: &CheckPolicy, host: &OwnerName, addresses: &BTreeSet<IpAddr>) -> Result<String, String> {
     if check.host.is_some() && check.protocol != Protocol::Tcp {
         return Err("Route 53 cannot send another host to a load balancer that it checks by name".to_owned());
     }
@@ -58,7 +56,7 @@ pub(crate) fn of_host(check: &HealthCheck, host: &OwnerName, addresses: &BTreeSe
     described(check, None, Some(host))
 }
 
-fn described(check: &HealthCheck, address: Option<IpAddr>, host: Option<&OwnerName>) -> Result<String, String> {
+fn described(check: &CheckPolicy, address: Option<IpAddr>, host: Option<&OwnerName>) -> Result<String, String> {
     let kind = match check.protocol {
         Protocol::Tcp => HealthCheckType::Tcp,
         Protocol::Http => HealthCheckType::Http,
@@ -157,12 +155,12 @@ mod tests {
 
     #[test]
     fn a_description_survives_a_round_trip() {
-        let check = HealthCheck {
+        let check = CheckPolicy {
             path: "/up?a= port=1 path=x".to_owned(),
             host: Some("Shop.example.com".to_owned()),
             interval: Duration::from_mins(1),
             failure_threshold: 50,
-            ..HealthCheck::new(Protocol::Https, 8443)
+            ..CheckPolicy::new(Protocol::Https, 8443)
         };
         let text = of_address(&check, IpAddr::from([52, 0, 0, 1])).expect("a description");
         assert_eq!(

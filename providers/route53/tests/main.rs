@@ -1,7 +1,5 @@
 //! The Route 53 publisher against an in-process Route 53.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
-
 mod annotations;
 mod calls;
 mod client_rules;

@@ -3,8 +3,6 @@
 //! moto validates little, so these tests show only that it understands the requests. It cannot `DELETE` and `CREATE` a
 //! set that existed before.
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
-
 mod fixture;
 
 use aws_sdk_route53::{

@@ -328,11 +328,11 @@ async fn helper_names_are_repaired_and_never_left_behind() {
     assert_eq!(left.collect::<Vec<_>>(), ["_mcdns-1.other.example.com. A 52.0.0.9"]);
 }
 
-fn drain(federation: &Federation, cluster: &str) -> mcdns_engine::compat::Update {
+fn drain(federation: &Federation, cluster: &str) -> mcdns_engine::Update {
     let drain = Drain { over: Duration::ZERO, ttl: 3600, ..Drain::new(cluster.into()) };
     let mut engine = federation.engine();
-    let update = engine.request_drain(&"move".into(), Some(drain), Some(Timestamp(0)));
-    let status = engine.drain_report("move", Some(Timestamp(0))).and_then(|report| report.status);
+    let update = engine.set_local_drain(&"move".into(), Some(drain), Some(Timestamp(0)));
+    let status = engine.inspect().report_drain("move", Some(Timestamp(0))).and_then(|report| report.status);
     assert_eq!(status.map(|status| status.phase), Some(DrainPhase::Waiting));
     update
 }
@@ -366,11 +366,11 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
     assert_eq!((fixture.global(""), fixture.lines().len()), ("4 5 100%".to_owned(), 10));
 
     federation.fail(&[]);
-    federation.engine().request_drain(&"move".into(), None, Some(Timestamp(0)));
+    federation.engine().set_local_drain(&"move".into(), None, Some(Timestamp(0)));
     writer.settle(&federation).await;
     federation.set_clusters("a r1; b r2; c r3");
     // The engine keeps the addresses of a cleared load balancer status for a grace period. Advance past it.
-    federation.engine().observe(&[], Some(Timestamp(60_000)));
+    federation.engine().load(&[], Some(Timestamp(60_000)));
     writer.step(&federation.source(), Scope::Zone).await;
     assert_eq!(writer.zone.last_plan().held_names().count(), 12);
 }
@@ -395,8 +395,8 @@ async fn the_leader_confirms_a_drain_once_its_changes_have_propagated() {
     fixture.service.fail("ChangeResourceRecordSets", Fault::ServiceUnavailable, u32::MAX);
     fixture.service.set_pending(Duration::MAX);
     let update = drain(&federation, "a");
-    publishing.observed(&federation.engine(), &update);
-    let confirmed = tokio::spawn(publishing.in_force(&federation.engine().drained_names("move")));
+    publishing.note_update(&federation.engine(), &update);
+    let confirmed = tokio::spawn(publishing.in_force(&federation.engine().default_view().drained_names("move")));
     until(|| publishing.reports()[0].last_error.is_some()).await;
     leading.send_replace(false);
     until(|| !publishing.reports()[0].leading).await;
@@ -419,7 +419,7 @@ async fn a_refused_level_keeps_a_drain_waiting() {
     let federation = Federation::service(THREE);
     let (fixture, mut writer) = published(&federation, policy("weights=*:1"), &json!({})).await;
     drain(&federation, "c");
-    let names = federation.engine().drained_names("move").names.remove(&name(APEX)).expect("names");
+    let names = federation.engine().default_view().drained_names("move").names.remove(&name(APEX)).expect("names");
     assert!(!writer.zone.holds(&federation.source(), &names).await, "nothing has been published yet");
     fixture.service.refuse("web.shop.fed.svc.eu-west-1.example.com", Some("not now"));
     writer.step(&federation.source(), Scope::Zone).await;

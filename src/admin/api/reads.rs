@@ -6,7 +6,7 @@ use axum::{Json, extract::State, response::IntoResponse};
 use mcdns_dns::RecordType;
 use mcdns_engine::Simulation;
 use mcdns_model::check::Severity;
-use mcdns_runtime::internal::{Audience, Extent};
+use mcdns_runtime::{Audience, Extent};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

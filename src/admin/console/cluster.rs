@@ -9,7 +9,7 @@ use mcdns_model::{
     check::{Cause, OneLine, Severity},
     health::describe_reason,
 };
-use mcdns_runtime::{internal::Problem, now, plural};
+use mcdns_runtime::{Problem, now, plural};
 
 use super::{
     Query, View, history, impact, link,

@@ -8,7 +8,7 @@ use mcdns_model::{
     check::Severity,
     collections::{SortedMap, StableSort as _},
 };
-use mcdns_runtime::{internal::Problem, plural};
+use mcdns_runtime::{Problem, plural};
 use serde::Deserialize;
 
 use super::{

@@ -4,10 +4,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 use mcdns_model::{check::checklist::Verdict, collections::SortedMap};
-use mcdns_runtime::{
-    internal::{Audience, Extent},
-    plural,
-};
+use mcdns_runtime::{Audience, Extent, plural};
 
 use super::{
     Query, View, charts, history, impact, link,

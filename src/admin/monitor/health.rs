@@ -10,7 +10,7 @@ use std::{
 
 use mcdns_engine::{ClusterCheck, ClusterState, PoolHealth, RecordHealth, WorkloadState};
 use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health::ClusterPhase, traffic::PoolState};
-use mcdns_runtime::{State, internal::Commit};
+use mcdns_runtime::{Commit, State};
 
 use super::samples::SPAN_SECONDS;
 use crate::timeline::Unresolved;

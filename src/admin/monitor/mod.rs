@@ -17,11 +17,7 @@ pub(crate) mod samples;
 use std::sync::{MutexGuard, PoisonError};
 
 use mcdns_model::{ObjectRef, Timestamp, check::Cause, collections::SortedMap};
-use mcdns_runtime::{
-    State,
-    internal::{Commit, Identity, Problem},
-    now,
-};
+use mcdns_runtime::{Commit, Identity, Problem, State, now};
 
 use self::{health::Health, samples::Samples};
 use crate::{

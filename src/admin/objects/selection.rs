@@ -9,7 +9,7 @@ use mcdns_model::{
     collections::CollectBTree as _,
     discovery::{DiscoveryOptions, HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
 };
-use mcdns_sources::internal::MemberObjects;
+use mcdns_sources::MemberObjects;
 use serde_json::Value;
 
 const NO_NAME: &str = "it gives no name; see its findings and its annotations";

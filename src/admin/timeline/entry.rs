@@ -11,7 +11,6 @@ use utoipa::ToSchema;
 /// What has happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum EntryKind {
     /// Failing pools have left the answers of workloads that other pools serve.
     Failover,

@@ -17,7 +17,7 @@ use mcdns_model::{
     Timestamp,
     collections::{SortedMap, SortedSet},
 };
-use mcdns_runtime::internal::TOGETHER_MILLIS;
+use mcdns_runtime::TOGETHER_MILLIS;
 use mcdns_state::StateDirectory;
 use serde_json::{Value, json};
 

@@ -36,7 +36,6 @@ const NAMED_WORKLOADS: usize = 10;
 /// A part of the timeline of one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct TimelinePage {
     /// The time from which no entry is missing, in milliseconds since 1970. Absent until the server is ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,7 +55,6 @@ pub struct TimelinePage {
 /// One entry of the timeline. With a filter, it counts and names only the matching workloads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct TimelineItem {
     /// Identifies the entry at this server.
     pub id: u64,

@@ -65,7 +65,6 @@ impl GeoTable {
     }
 
     /// Whether any network has a country.
-    #[doc(hidden)]
     pub fn has_countries(&self) -> bool {
         self.has_countries
     }
@@ -107,13 +106,11 @@ impl GeoTableBuilder {
     }
 
     /// Sets the country of a network.
-    #[doc(hidden)]
     pub fn push_country(&mut self, network: IpNet, country: Country) {
         self.push_area(network, Area::Country(country));
     }
 
     /// Sets the country or continent of a network. This is fast only in order of address.
-    #[doc(hidden)]
     pub fn push_area(&mut self, network: IpNet, area: Area) {
         self.table.has_countries |= area.country().is_some();
         self.table.countries.ranges.push(network, area.index());

@@ -72,7 +72,6 @@ impl fmt::Display for Proximity {
 
 /// FNV-1a. Replicas of different releases must agree on it, because affinity, which keeps a client subnet on one pool,
 /// depends on the hash of a pool's name.
-#[doc(hidden)]
 pub fn stable_hash(name: &str) -> u64 {
     name.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, octet| (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3))
 }

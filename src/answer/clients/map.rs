@@ -91,7 +91,6 @@ impl ClientMap {
     }
 
     /// Merges the countries that get the same answer under the rules of these policies, which widens the scopes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_rules<'a>(mut self, policies: impl IntoIterator<Item = &'a ClientRules>) -> Self {
         if let Some(geoip) = &self.geoip {
@@ -101,13 +100,11 @@ impl ClientMap {
     }
 
     /// Returns the country of a client.
-    #[doc(hidden)]
     pub fn country_of(&self, address: IpAddr) -> Option<Country> {
         self.area_of(address)?.country()
     }
 
     /// Returns the country or continent of a client, according to the geolocation database.
-    #[doc(hidden)]
     pub fn area_of(&self, address: IpAddr) -> Option<Area> {
         Area::all().nth(self.geoip.as_ref()?.countries.ranges.find(address.to_canonical()).0?)
     }

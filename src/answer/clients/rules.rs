@@ -72,7 +72,6 @@ impl RuleTable {
 
 impl ClientMap {
     /// Returns the index of the most specific rule that matches a client and for which `applies` is true.
-    #[doc(hidden)]
     pub fn rule_of(&self, rules: &ClientRules, client: IpAddr, applies: impl Fn(usize) -> bool) -> Option<usize> {
         RuleTable::new(rules).find(self, client.to_canonical(), applies).0
     }

@@ -62,7 +62,6 @@ impl ZoneContents {
     }
 
     /// Returns the target of each MX, SRV and NS record, with the place of the record.
-    #[doc(hidden)]
     pub fn address_targets(&self) -> impl Iterator<Item = (Place, OwnerName)> + use<'_> {
         let records = (0..self.records.len()).map(|number| self.records.at(number));
         let records =
@@ -80,7 +79,6 @@ impl ZoneContents {
     }
 
     /// When the first RRset loses its last signature, as Unix time, and that RRSIG. `None` if the zone is not signed.
-    #[doc(hidden)]
     pub fn first_expiry(&self) -> Option<(u32, Record<'_>)> {
         signed::first_expiry(&self.tree, &self.records)
     }

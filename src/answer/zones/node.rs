@@ -56,7 +56,6 @@ impl Eq for EncodedRrset<'_> {}
 
 impl<'a> EncodedRrset<'a> {
     /// Tells the RRsets of a snapshot apart, even those of different names that share their octets.
-    #[doc(hidden)]
     #[inline]
     pub fn identity(&self) -> usize {
         self.octets.as_ptr().addr() ^ (self.distance as usize).rotate_right(24)

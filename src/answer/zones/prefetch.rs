@@ -15,7 +15,6 @@ pub(super) type PerName<T> = SmallVec<[T; NAMES]>;
 
 impl Snapshot {
     /// Prefetches the answers at the names with which `questions` start. `name` is only a buffer.
-    #[doc(hidden)]
     pub fn prefetch(&self, questions: &mut dyn Iterator<Item = &[u8]>, name: &mut QueryName) {
         let mut steered = PerName::new();
         let mut plain = PerName::new();

@@ -1,7 +1,7 @@
 //! Split-horizon DNS: each entry of `serve.views` has its own snapshot, a complete set of served zones.
 //!
 //! A query is answered only from the snapshot of its view, which has no reference to the others. So no alias,
-//! additional record or denial can reveal another view. This module is not part of the stable API.
+//! additional record or denial can reveal another view.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -12,7 +12,6 @@ use super::{Generation, Snapshot};
 /// The views in order, each with its snapshot.
 pub(super) type ViewSnapshots = Arc<[(Arc<View>, Snapshot)]>;
 
-#[doc(hidden)]
 impl Snapshot {
     /// Combines the snapshots of all views. The result lists the zones and serials of the last one. Its generation
     /// (version number) is the sum of theirs, so it rises when any view changes.

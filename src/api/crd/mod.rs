@@ -23,7 +23,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{dns, federation, internal, report, site, traffic};
+use crate::{dns, federation, policy, report, site, traffic};
 
 /// Version of the schemas; incremented with every change of one.
 pub const VERSION: u32 = 15;
@@ -65,7 +65,7 @@ struct TrafficStatus<Status> {
     #[serde(flatten)]
     status: Status,
     #[serde(flatten)]
-    last_valid: internal::LastValidStatus,
+    last_valid: policy::LastValidStatus,
 }
 
 /// A column of `kubectl get`. A JSON path can select but not count, so counts are in the messages of conditions.
@@ -214,7 +214,7 @@ const KINDS: &[Kind] = &[
             REMEDY,
             AGE,
         ],
-        fields: || (shape::spec_and_status::<internal::PolicySpec, TrafficStatus<internal::PolicyStatus>>(), &["spec"]),
+        fields: || (shape::spec_and_status::<policy::PolicySpec, TrafficStatus<policy::PolicyStatus>>(), &["spec"]),
     },
     Kind {
         group: "multiclusterdns.kubefed.io",

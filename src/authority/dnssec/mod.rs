@@ -28,10 +28,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     site::records::{KeyHistory, KeyState},
 };
-use mcdns_runtime::{
-    changed,
-    internal::{Change, Setup, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Setup, SourceEvent, SourceStatus, changed};
 use mcdns_sites::{SiteEvent, records::Event};
 use thiserror::Error;
 use tokio::sync::Notify;

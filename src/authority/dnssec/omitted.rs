@@ -15,10 +15,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
 };
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, State,
-    internal::{Gap, Setup, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Gap, RuntimeHandle, Setup, SourceEvent, SourceId, SourceStatus, State};
 use tokio::time::sleep;
 
 use super::marker::Marker;

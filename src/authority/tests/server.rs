@@ -158,12 +158,14 @@ impl Server {
             (RuntimeHandle::new(), oneshot::channel(), mpsc::channel());
         let handle = runtime.clone();
         let run = async move {
-            let mut setup =
+            let setup =
                 Setup { options: Some(options()), state: open_state(&settings).expect("state"), ..Setup::default() };
-            let (_, tasks) = Authority::open(&settings, None, &handle, &mut setup).expect("storage");
-            let (sockets, components) =
-                (Sockets::new(&settings).expect("sockets"), Components { setup, ..Components::default() });
-            let runtime = Runtime::start(&settings, sockets, components, inbox, |_| Ok(())).expect("started");
+            let mut components = Components { setup, ..Components::default() };
+            let (_, tasks) =
+                Authority::add_to(&settings, None, &tokio::sync::watch::channel([].into()).1, &handle, &mut components)
+                    .expect("storage");
+            let sockets = Sockets::new(&settings).expect("sockets");
+            let runtime = Runtime::launch(&settings, sockets, components, inbox, |_| Ok(())).expect("started");
             started.send(runtime.server().server().addresses()[0]).expect("the test waits");
             tokio::select! {
                 () = runtime.run(|_, _| ()) => {}

@@ -28,10 +28,7 @@ use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
 use mcdns_engine::{DynamicRecords, HoldSummary};
 use mcdns_model::check::{Diagnostic, Reason};
-use mcdns_runtime::{
-    InitialSync, changed,
-    internal::{Change, Gap, Input, Setup, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Gap, InitialSync, Input, Setup, SourceEvent, SourceStatus, changed};
 use mcdns_serve::UpdateRequest;
 use mcdns_sites::{
     SiteEvent,

@@ -11,7 +11,6 @@ use super::{Host, Output, socket_address};
 /// Asks the current context, or else the local server. The verdict is ok, warning or error; an error has exit code 1.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = STATUS_EXAMPLES)]
-#[non_exhaustive]
 pub struct Status {
     /// Show and count only the problems of this owner [default: both]
     #[arg(long, value_name = "SCOPE", value_parser = ["installation", "namespaces"])]
@@ -88,7 +87,6 @@ pub(crate) struct Sites {
 /// it opens the console of the running server directly.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = DASHBOARD_EXAMPLES)]
-#[non_exhaustive]
 pub struct Dashboard {
     /// Local address of the port forward [default: 127.0.0.1:8484, if free]
     #[arg(long, value_name = "ADDR:PORT", value_parser = socket_address, conflicts_with = "admin")]

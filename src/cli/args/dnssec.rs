@@ -16,7 +16,6 @@ Examples:
 /// code 1 means that a zone has a problem with its keys.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
-#[non_exhaustive]
 pub struct Dnssec {
     /// What to do
     #[arg(value_enum)]
@@ -37,7 +36,6 @@ pub struct Dnssec {
 
 /// What `dnssec` does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum DnssecAction {
     /// Show the keys, and what a rollover waits for
     Status,

@@ -36,9 +36,6 @@ mod skydns;
 mod traffic;
 mod trial;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::{Arguments, Command};
-
 pub use admin::AdminUrl;
 use command_line::CommandLine;
 pub use console::{Dashboard, Status};
@@ -368,15 +365,6 @@ mod tests {
     #[test]
     fn the_clap_definition_is_valid() {
         CommandLine::command().debug_assert();
-    }
-
-    #[test]
-    #[allow(deprecated, reason = "it tests the released parser")]
-    fn the_released_parser_agrees_with_its_successor() {
-        for line in ["mcdns run dir --state-dir s --color never", "mcdns drain c1 --over 5m"] {
-            let released = CommandLine::from(&Arguments::parse_from(line.split(' ')));
-            assert_eq!(format!("{released:?}"), format!("{:?}", parsed(line).expect("parsed")));
-        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::BodyExt as _;
 use hyper_util::rt::TokioIo;
-use mcdns_admin::{ApiError, Page, internal::STATED_USER_HEADER};
+use mcdns_admin::{ApiError, Page, STATED_USER_HEADER};
 use mcdns_control::replicas::{self, Replica};
 use mcdns_model::{bounded, check::OneLine};
 use mcdns_sources::listener::{Stream, Tokens};

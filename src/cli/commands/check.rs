@@ -3,7 +3,7 @@
 use std::{collections::HashSet, fs::File, path::Path};
 
 use anyhow::{Context, Result, bail};
-use mcdns_admin::internal::select_view;
+use mcdns_admin::select_view;
 use mcdns_answer::clients::GeoTable;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -11,9 +11,9 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode, OneLine, Reason, Severity, delegation::ZoneSays},
 };
 use mcdns_sources::{
-    internal::read_objects,
     master_file,
     objects::{self, Format},
+    read_objects,
 };
 
 use super::{

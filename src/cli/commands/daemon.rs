@@ -12,8 +12,7 @@ use mcdns_authority::Authority;
 use mcdns_control::sites::Servers;
 use mcdns_model::{check::Finding, collections::StableSort as _};
 use mcdns_runtime::{
-    Inbox, Runtime, RuntimeHandle, Sockets, SourceId, State,
-    internal::{Components, Setup, open_state, run_agent},
+    Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, SourceId, State, open_state, run_agent,
 };
 
 use crate::{

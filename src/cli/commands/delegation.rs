@@ -15,7 +15,7 @@ use hickory_proto::{
     op::{Message, ResponseCode},
     rr::{Name, RData, RecordType, rdata::NS},
 };
-use mcdns_admin::{answer::mnemonic, internal::select_view};
+use mcdns_admin::{answer::mnemonic, select_view};
 use mcdns_answer::{Entry, Snapshot};
 use mcdns_dns::{self, OwnerName, Rrset, rdata_target};
 use mcdns_model::{

@@ -7,7 +7,7 @@
 use anyhow::Result;
 use mcdns_control::link::{Host, Site, SiteObjects, has_unlinked};
 use mcdns_model::site::SiteHeader;
-use mcdns_sources::internal::read_report;
+use mcdns_sources::read_report;
 
 use crate::settings::Settings;
 

@@ -4,16 +4,22 @@ use std::{net::IpAddr, sync::Arc};
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::explain::{Changed, ExplainedName, Question, RrsetText, add_answers, in_views};
-use mcdns_admin::objects::{Selection, suggested_service};
+use mcdns_admin::{
+    explain::{Changed, ExplainedName, Question, RrsetText, add_answers, in_views},
+    objects::{Selection, suggested_service},
+};
 use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{
     AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, ServedView,
     TrafficExplanation,
 };
-use mcdns_model::{Timestamp, check::OneLine, traffic::AddressVerdict, traffic::pool_label};
+use mcdns_model::{
+    Timestamp,
+    check::OneLine,
+    traffic::{AddressVerdict, pool_label},
+};
 use mcdns_publish::delegation::Delegation;
-use mcdns_sources::internal::read_geoip;
+use mcdns_sources::read_geoip;
 
 use super::{
     Outcome,

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use http::Method;
 use mcdns_admin::{
-    internal::Selector,
+    Selector,
     objects::{ExplainedObject, Selection, parse_workload},
 };
 use mcdns_config::Settings;

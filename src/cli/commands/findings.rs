@@ -1,7 +1,7 @@
 //! `mcdns findings`: the findings of a running server.
 
 use anyhow::Result;
-use mcdns_admin::internal::ReportedFinding;
+use mcdns_admin::ReportedFinding;
 use mcdns_model::check::{Diagnostic, Finding};
 
 use super::{Outcome, server_choice::ServerChoice};

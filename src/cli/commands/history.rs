@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::internal::{TimelineItem, TimelinePage};
+use mcdns_admin::{TimelineItem, TimelinePage};
 use mcdns_model::check::OneLine;
 
 use super::{

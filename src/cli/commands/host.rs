@@ -18,13 +18,10 @@ use mcdns_control::{
 };
 use mcdns_model::{ClusterName, site::SiteName};
 use mcdns_publish::Leadership;
-use mcdns_runtime::{
-    State,
-    internal::{Commit, Subscriber, saved_report, saved_sites},
-};
+use mcdns_runtime::{Commit, State, Subscriber, saved_report, saved_sites};
 use mcdns_sources::{
+    KubernetesBatch, RecoveredObjects, SiteReader,
     inputs::{EndpointStore, KubernetesSource, WebhookStorage},
-    internal::{KubernetesBatch, RecoveredObjects, SiteReader},
     kubernetes::{self, Handle, Report, host_client},
 };
 use tokio::sync::{mpsc, watch};
@@ -79,7 +76,7 @@ pub(super) async fn add(
             host: client.clone(),
             namespace,
             members,
-            get_object: |client, workload| Box::pin(mcdns_sources::internal::get_object(client, workload)),
+            get_object: |client, workload| Box::pin(mcdns_sources::get_object(client, workload)),
             is_agent: settings.is_agent(),
         };
         tokio::spawn(events.run());

@@ -28,10 +28,10 @@ use mcdns_model::{
     report::SiteReport,
     traffic::Drain,
 };
-use mcdns_runtime::{internal::load_sites, now};
+use mcdns_runtime::{load_sites, now};
 use mcdns_sites::{SiteEvent, Sites};
 use mcdns_sources::{
-    internal::{self, add_inventories, member_objects},
+    add_inventories, member_objects,
     objects::{self, ResourceType},
     resolver::Resolver,
 };
@@ -385,11 +385,11 @@ async fn read_with(
         options.inventories.system_namespace = namespace.as_str().into();
         let karmada = kube_clients::karmada(settings).await?.unwrap_or_else(|| client.clone());
         read.diagnostics.extend(add_inventories(&client, &karmada, &options, &mut read.observations).await);
-        match internal::read_report(&client, &namespace, &settings.kubernetes.lease_name.value).await {
+        match mcdns_sources::read_report(&client, &namespace, &settings.kubernetes.lease_name.value).await {
             Ok(report) => read.report = report,
             Err(finding) => read.diagnostics.push(finding.with_severity(Severity::Info)),
         }
-        let (events, findings) = internal::read_sites(&client, &namespace, read.report.as_deref()).await;
+        let (events, findings) = mcdns_sources::read_sites(&client, &namespace, read.report.as_deref()).await;
         read.site_events = events;
         read.diagnostics.extend(findings);
         if read.report.is_none() {
@@ -420,14 +420,14 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
                 // Policies and drains are not parsed like files, because those in the host have a current status, and
                 // may have the fields of a newer release.
                 let (more, findings) =
-                    internal::read_listed(&object.to_string(), resource).map_err(anyhow::Error::msg)?;
+                    mcdns_sources::read_listed(&object.to_string(), resource).map_err(anyhow::Error::msg)?;
                 observations.extend(more);
                 diagnostics.extend(findings);
             } else {
                 // Linked sites record the version of each shared object in the annotation `mcdns.io/version`. The file
                 // parser ignores it, so it is read separately.
                 if object["metadata"]["annotations"][mcdns_model::site::config::STAMP_ANNOTATION].is_string() {
-                    let listed = internal::read_listed(&object.to_string(), resource).unwrap_or_default().0;
+                    let listed = mcdns_sources::read_listed(&object.to_string(), resource).unwrap_or_default().0;
                     stamps.extend(listed.into_iter().filter_map(|one| Some((one.key, one.object?.sharing.clone()?))));
                 }
                 objects.push(object);
@@ -456,7 +456,7 @@ fn read_objects(objects: &[Value]) -> Result<HostObjects> {
     let selector = objects::managed_selector();
     let context = objects::Context { file: &file, scope: &Scope::Host, selector: &selector };
     let text = serde_json::to_vec(&serde_json::json!({"apiVersion": "v1", "kind": "List", "items": objects}))?;
-    let (parsed, mut diagnostics) = internal::read_objects(&text, objects::Format::Json, &context)?;
+    let (parsed, mut diagnostics) = mcdns_sources::read_objects(&text, objects::Format::Json, &context)?;
     // The JSON was generated just now, so its line numbers mean nothing to the user.
     let without_origin = |object: Arc<Object>| Arc::new(Object { origin: None, ..(*object).clone() });
     let mut observations: Vec<Observation> =

@@ -14,8 +14,8 @@ use mcdns_sources::{
     directory::Directory,
     hosts::HostsFile,
     inputs::{directory_options, hosts_file},
-    internal::unused_hosts_file,
     resolver::Resolver,
+    unused_hosts_file,
 };
 
 use super::{engine_options, single_thread_runtime};

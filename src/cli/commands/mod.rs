@@ -67,8 +67,6 @@ use crate::{
     telemetry::{self, Traces},
 };
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::execute;
 pub use publishers::check_providers;
 
 /// The result of a command that ran to completion.

@@ -3,9 +3,10 @@
 use anyhow::{Result, ensure};
 use http::Method;
 use mcdns_admin::{
-    internal::{PARTLY_DOWN, state_label},
+    PARTLY_DOWN,
     names::{NameSummary, PoolSummary},
     overview::Overview,
+    state_label,
 };
 use mcdns_engine::WorkloadState;
 use mcdns_model::check::OneLine;

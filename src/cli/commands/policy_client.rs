@@ -9,7 +9,7 @@ use kube::{
     Api,
     api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams},
 };
-use mcdns_api::internal::{FailoverSpec, LastValid, PinStatus, PolicyStatus};
+use mcdns_api::policy::{FailoverSpec, LastValid, PinStatus, PolicyStatus};
 use mcdns_control::join::Failure;
 use mcdns_model::{check::OneLine, traffic::failback::PinEffect};
 use serde::Deserialize as _;

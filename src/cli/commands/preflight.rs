@@ -14,7 +14,7 @@ use mcdns_model::{
 use mcdns_probe::Prober;
 use mcdns_serve::{CertificateFiles, PrivilegeError, Service, find_account};
 use mcdns_sources::{
-    hosts::HostsFile, inputs::SkyDnsSource, internal::read_geoip, kubernetes::kubeconfig, master_file::ensure_readable,
+    hosts::HostsFile, inputs::SkyDnsSource, kubernetes::kubeconfig, master_file::ensure_readable, read_geoip,
 };
 
 use super::{kube_clients, run, single_thread_runtime};

@@ -2,7 +2,7 @@
 
 use std::{future, pin::Pin, sync::Arc};
 
-use mcdns_runtime::internal::{Source, SourceEvent};
+use mcdns_runtime::{Source, SourceEvent};
 use mcdns_serve::KeyRing;
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! `mcdns records`: computes once and prints zones or objects.
 
 use anyhow::{Result, bail};
-use mcdns_admin::internal::select_view;
+use mcdns_admin::select_view;
 use mcdns_answer::master;
 use mcdns_control::desired::host_objects_in;
 use mcdns_dns::{OwnerName, Rrset};

@@ -16,17 +16,13 @@ use mcdns_model::{
 };
 use mcdns_probe::Prober;
 use mcdns_publish::{Destination, Leadership, delegation::delegated_by};
-use mcdns_runtime::{
-    ChangeLog, DnsServer, Overlay, Publishers, State,
-    internal::{ProblemLog, SourceEvent, check_leases},
-    plural,
-};
+use mcdns_runtime::{ChangeLog, DnsServer, Overlay, ProblemLog, Publishers, SourceEvent, State, check_leases, plural};
 use mcdns_sources::{
+    RecoveredObjects,
     inputs::{
         ClientSource, DirectorySource, HostsSource, NacosSource, ResolverSource, SkyDnsSource, StaticRecords,
         WebhookSource, WebhookStorage, hosts_file,
     },
-    internal::RecoveredObjects,
 };
 
 use super::{

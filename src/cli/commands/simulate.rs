@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::internal::{Topology, describe_estimates};
+use mcdns_admin::{Topology, describe_estimates};
 use mcdns_engine::{
     Engine, ReadinessTimes, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival,
 };

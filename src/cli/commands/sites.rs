@@ -6,11 +6,11 @@
 use anyhow::{Result, bail};
 use http::Method;
 use kube::Client;
-use mcdns_admin::internal::{SiteContact, SiteSummary};
+use mcdns_admin::{SiteContact, SiteSummary};
 use mcdns_control::orders::{Linkage, OrderStore};
 use mcdns_model::check::OneLine;
 use mcdns_runtime::now;
-use mcdns_sources::internal::read_report;
+use mcdns_sources::read_report;
 
 use super::{
     Outcome,

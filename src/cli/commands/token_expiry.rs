@@ -6,7 +6,7 @@ use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind,
     check::{Diagnostic, Reason, Severity},
 };
-use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
+use mcdns_runtime::{RuntimeHandle, SourceId, SourceStatus};
 use mcdns_sources::kubernetes::{Handle, Validity};
 
 const SOURCE: SourceId = SourceId("member tokens");

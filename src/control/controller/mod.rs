@@ -31,9 +31,7 @@ use mcdns_model::{
     site::{StatementKey, config},
 };
 use mcdns_runtime::{
-    Role, RuntimeHandle, SourceId, State, changed,
-    internal::{Action, Commit, Input, Source, SourceStatus, Subscriber},
-    sleep_until,
+    Action, Commit, Input, Role, RuntimeHandle, Source, SourceId, SourceStatus, State, Subscriber, changed, sleep_until,
 };
 use tokio::{
     sync::{mpsc, watch},

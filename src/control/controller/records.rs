@@ -17,7 +17,7 @@ use mcdns_model::{
     report::{DISCOVERY_CONDITION, TRAFFIC_CONDITION},
 };
 use mcdns_publish::PublishedCondition;
-use mcdns_runtime::{RuntimeHandle, SourceId, State, internal::Action, internal::Audience, policy_limitations};
+use mcdns_runtime::{Action, Audience, RuntimeHandle, SourceId, State, policy_limitations};
 use tokio::sync::watch;
 
 use super::superseded;

@@ -20,10 +20,7 @@ use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
 use mcdns_model::holders::NameMemory;
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, changed,
-    internal::{Change, HoldsExchange, Source, SourceEvent},
-};
+use mcdns_runtime::{Change, HoldsExchange, RuntimeHandle, Source, SourceEvent, SourceId, changed};
 use tokio::{
     sync::watch,
     task::JoinSet,
@@ -32,8 +29,6 @@ use tokio::{
 
 use self::store::Store;
 pub use self::store::StoreError;
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::AfterHolds;
 use crate::named::Problem;
 
 /// Timeout of one exchange.

@@ -135,7 +135,7 @@ mod tests {
         let mut engine = Engine::new(Options::default());
         engine.load(&records, None);
         engine.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
-        engine.shared_holds()
+        engine.inspect().shared_holds()
     }
 
     #[test]

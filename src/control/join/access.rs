@@ -24,7 +24,6 @@ pub(super) const TOKEN_USER_KEY: &str = "token-user";
 
 /// The permissions and the credential for a member. The default suffices if no discovery source is enabled.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Access {
     /// The names of the discovery sources that need `resources`.
     pub sources: Vec<String>,
@@ -44,7 +43,6 @@ pub struct Access {
 
 /// How mcdns authenticates to a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Credential {
     /// A token from `TokenRequest`, which mcdns renews.
     ExpiringToken,

@@ -89,8 +89,7 @@ impl MemberEndpoint {
         Self::for_kind(kubeconfig, context, "KubeFedCluster")
     }
 
-    /// As [`Self::of`], with the kind of object that the warnings name. Not part of the stable API.
-    #[doc(hidden)]
+    /// As [`Self::of`], with the kind of object that the warnings name.
     pub fn for_kind(kubeconfig: &Kubeconfig, context: &str, kind: &str) -> Result<(Self, Vec<String>), EndpointError> {
         let named = kubeconfig.contexts.iter().find(|entry| entry.name == context);
         let Some(named) = named.and_then(|entry| entry.context.as_ref()) else {

@@ -41,13 +41,10 @@ use thiserror::Error;
 pub use access::{Access, Credential, IAM_GROUP};
 pub(crate) use apply::api;
 pub use apply::{join, join_with_access};
-#[doc(hidden)]
 pub use apply::{join_with_outcome, require_crd};
-#[doc(hidden)]
 pub use contexts::contexts_of_member;
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
-#[doc(hidden)]
 pub use installed::settings_maps;
 pub use installed::{granted_sources, installed_options};
 use names::token_secret_name;
@@ -123,11 +120,10 @@ pub struct Joined {
     pub is_cordoned: bool,
 }
 
-/// Everything that the command reports about a join. Not part of the stable API.
-#[doc(hidden)]
+/// Everything that the command reports about a join.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct JoinOutcome {
+    /// The member and its objects.
     pub joined: Joined,
     /// The kind of credential that the member has now.
     pub credential: Credential,

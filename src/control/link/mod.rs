@@ -1,4 +1,4 @@
-//! Links and unlinks sites with the operator's credentials. This module is not part of the stable API.
+//! Links and unlinks sites with the operator's credentials.
 //!
 //! Each site describes its clusters and configuration in a *report*. A *server* site receives the reports of all other
 //! sites. An *agent* site only sends its own. Site objects in each host cluster describe the linked sites.

@@ -1,7 +1,7 @@
 //! Tests which problems get an Event, with which reason and on which object.
 
 use mcdns_model::{NamespacedName, RecordId, WorkloadKind, WorkloadRef, check::Reason};
-use mcdns_runtime::internal::Topic;
+use mcdns_runtime::Topic;
 
 use super::*;
 
@@ -60,14 +60,12 @@ fn an_event_that_may_be_on_the_lease_names_its_subject() {
 
 #[test]
 fn a_problem_that_a_transition_reports_gets_no_second_event() {
-    let lease = Regarding::lease("fed", "mcdns");
     for (reason, kind) in [
         (Reason::ClusterNotReady, ResourceKind::Cluster),
         (Reason::TrafficControl, ResourceKind::Cluster),
         (Reason::DrainBlocked, ResourceKind::Drain),
     ] {
         let diagnostic = Diagnostic::new(reason, "").with_subject(ObjectKey::host(kind, "fed", "c1"));
-        assert_eq!(Notice::of(&(&diagnostic).into(), &lease), None, "{reason:?}");
         assert_eq!(event_of(SourceId::ENGINE, diagnostic), None, "{reason:?}");
     }
 }

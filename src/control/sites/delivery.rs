@@ -12,11 +12,7 @@ use mcdns_api::{heartbeat, site::HEARTBEAT_LEASE};
 use mcdns_model::site::SiteName;
 use mcdns_publish::Leadership;
 use mcdns_report::{COPY_NAME, Version};
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, State, error_chain,
-    internal::{Change, Input, SourceEvent},
-    now,
-};
+use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, State, error_chain, now};
 use mcdns_sites::transport::{HEARTBEAT_PERIOD, ReceivedVersion};
 use serde_json::json;
 use tokio::{

@@ -16,7 +16,7 @@ use mcdns_model::{
     site::SiteName,
 };
 use mcdns_publish::Leadership;
-use mcdns_runtime::{RuntimeHandle, SourceId, internal::SourceStatus};
+use mcdns_runtime::{RuntimeHandle, SourceId, SourceStatus};
 use tokio::{sync::watch, task::JoinSet, time::sleep};
 
 use crate::report::ReportChanges;

@@ -7,9 +7,11 @@ use mcdns_api::{
     token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION},
 };
 use mcdns_control::{
-    Leadership, Notice, PublishedZone, Regarding, recorder,
+    Leadership, Notice, Regarding, recorder,
     tokens::{Members, Renewal, SecretRef, TokenError, keep_renewed, renew},
+    writer::SerialAnnotation,
 };
+use mcdns_dns::Serial;
 use mcdns_model::{
     ClusterName, ConditionStatus, NamespacedName, Timestamp,
     health::{Verdict, VerdictCondition},
@@ -62,6 +64,10 @@ fn fixture() -> Fixture {
         ]}}),
     );
     fixture
+}
+
+fn annotation(serial: u32, digest: &str) -> SerialAnnotation {
+    SerialAnnotation { serial: Serial(serial), text: json!({"serial": serial, "digest": digest}).to_string() }
 }
 
 #[tokio::test(start_paused = true)]
@@ -138,7 +144,7 @@ async fn health_and_serials_do_not_wait_for_a_backlog_of_records() {
     }
     fixture.idle(Duration::from_secs(1)).await;
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
-    fixture.writer.publish(vec![PublishedZone { domain, serial: 7, digest: "a".to_owned() }]);
+    fixture.writer.annotate([(domain, annotation(7, "a"))]);
     fixture.writer.verdicts(vec![("c1".into(), Some(verdict(false, 5000)))]);
     fixture.idle(Duration::from_secs(1)).await;
     assert_eq!(cluster(&fixture)["conditions"][0]["reason"], "Unauthorized");
@@ -203,8 +209,7 @@ async fn the_serial_annotation_is_written_at_most_once_a_second() {
     fixture.server.put_at(DOMAIN, json!({"metadata": {"annotations": annotations}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     for serial in 1..=100 {
-        let zone = PublishedZone { domain: domain.clone(), serial, digest: format!("{serial:x}") };
-        fixture.writer.publish(vec![zone]);
+        fixture.writer.annotate([(domain.clone(), annotation(serial, &format!("{serial:x}")))]);
         fixture.idle(Duration::from_millis(50)).await;
     }
     fixture.idle(Duration::from_secs(2)).await;
@@ -227,7 +232,7 @@ async fn a_newer_serial_of_another_replica_is_kept() {
     fixture.server.put_at(DOMAIN, json!({"metadata": {}, "domain": "example.com"}));
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let publish = |serial: u32, digest: &str| {
-        fixture.writer.publish(vec![PublishedZone { domain: domain.clone(), serial, digest: digest.to_owned() }]);
+        fixture.writer.annotate([(domain.clone(), annotation(serial, digest))]);
     };
     let other = |serial: u32| {
         fixture.server.edit(DOMAIN, |domain| {
@@ -266,7 +271,7 @@ async fn a_conflicting_serial_write_is_retried_after_a_read() {
     let domain = NamespacedName { namespace: "fed".into(), name: "galactic".into() };
     let conflict = json!({"kind": "Status", "code": 409, "reason": "Conflict"});
     fixture.server.fail_times("/domains/galactic", Fault::Response(409, conflict), 1);
-    fixture.writer.publish(vec![PublishedZone { domain, serial: 42, digest: "a".to_owned() }]);
+    fixture.writer.annotate([(domain, annotation(42, "a"))]);
     fixture.idle(Duration::from_secs(2)).await;
     let writes = fixture.server.writes_to("domains");
     assert_eq!(writes.iter().map(|write| write.status).collect::<Vec<_>>(), [409, 200]);

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
 use mcdns_control::{Urgency, WriterOptions, desired::DiscoveredEndpoints};
-use mcdns_model::{NamespacedName, WorkloadKind, WorkloadRef};
+use mcdns_model::{NamespacedName, RecordId, WorkloadKind, WorkloadRef};
 use serde_json::json;
 
 use crate::fixture::{ALL, FakeDesired, Fixture, api_server, key, leader};
@@ -36,7 +36,10 @@ async fn a_workload_gets_a_dnsendpoint_and_nothing_else() {
     let (fixture, path) = (Fixture::new(), path(OWN, "fed", "web"));
     let target = async |endpoints| {
         set(&fixture.wanted, "web", endpoints);
-        fixture.writer.touch([Some("a.example"), None].map(|host| workload("web").record(host)), Urgency::Answers);
+        fixture.writer.queue_records(
+            [Some("a.example"), None].map(|host| RecordId::of_workload(&workload("web"), host)),
+            Urgency::Answers,
+        );
         fixture.idle(Duration::from_secs(1)).await;
         fixture.server.get(&path).map(|object| object["spec"]["endpoints"][0]["targets"][0].clone())
     };
@@ -87,7 +90,7 @@ async fn a_remote_record_owns_a_dnsendpoint_only_with_the_label() {
         let fixture = Fixture::on(server, WriterOptions::new("fed"), desired, leader());
         fixture.writer.stands_complete(&ALL);
         let reconciled = async || {
-            fixture.writer.touch([key("web")], Urgency::Answers);
+            fixture.writer.queue_records([key("web")], Urgency::Answers);
             fixture.idle(Duration::from_mins(1)).await;
             fixture.server.get(&path)
         };

@@ -16,10 +16,14 @@ use mcdns_api::{
     DnsEndpoint, EndpointItem, Metadata, OwnerReference, Standing, StandingChange, StandingKey, StandingKind,
 };
 use mcdns_control::{
-    Desired, Leadership, RecordObjects, Urgency, Warning, WriterHandle, WriterOptions, desired::DiscoveredEndpoints,
-    lease::Term, recorder, writer,
+    Leadership, RecordObjects, Urgency, Warning, WriterHandle, WriterOptions,
+    desired::{DesiredState, DiscoveredEndpoints},
+    lease::Term,
+    recorder,
+    traffic::{TrafficObject, TrafficStatus},
+    writer,
 };
-use mcdns_model::{NamespacedName, RecordKey, RecordKind, Timestamp};
+use mcdns_model::{NamespacedName, RecordId, RecordKind, Timestamp};
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, account_resources, host_resources};
 use tokio::{sync::watch, time::Instant};
@@ -45,7 +49,7 @@ pub(crate) fn api_server() -> ApiServer {
 /// A desired state that tests set in place of the engine.
 #[derive(Default)]
 pub(crate) struct FakeDesired {
-    records: Mutex<BTreeMap<RecordKey, RecordObjects>>,
+    records: Mutex<BTreeMap<RecordId, RecordObjects>>,
     /// The desired DNSEndpoints of discovered workloads, by name. A missing entry means that the workload is gone.
     pub(crate) discovered: Mutex<BTreeMap<String, DiscoveredEndpoints>>,
     /// The initial sync is incomplete.
@@ -59,17 +63,25 @@ impl FakeDesired {
     }
 }
 
-impl Desired for FakeDesired {
-    fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
+impl DesiredState for FakeDesired {
+    fn objects(&self, key: &RecordId) -> Option<RecordObjects> {
         self.records.lock().expect("no panic").get(key).cloned()
     }
 
-    fn record_keys(&self) -> Vec<RecordKey> {
+    fn record_ids(&self) -> Vec<RecordId> {
         self.records.lock().expect("no panic").keys().cloned().collect()
     }
 
     fn discovered(&self, name: &str) -> DiscoveredEndpoints {
         self.discovered.lock().expect("no panic").get(name).cloned().unwrap_or(DiscoveredEndpoints::Gone)
+    }
+
+    fn traffic_status(&self, _: &TrafficObject) -> Option<TrafficStatus> {
+        None
+    }
+
+    fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
+        Vec::new()
     }
 
     fn is_complete(&self) -> bool {
@@ -85,9 +97,9 @@ pub(crate) struct Fixture {
 }
 
 /// The key of `name` in the namespace `shop`, or of `namespace/name`.
-pub(crate) fn key(name: &str) -> RecordKey {
+pub(crate) fn key(name: &str) -> RecordId {
     let (namespace, name) = split_name(name);
-    RecordKey { kind: RecordKind::Service, name: NamespacedName { namespace: namespace.into(), name: name.into() } }
+    RecordId::object(RecordKind::Service, NamespacedName::new(namespace, name))
 }
 
 pub(crate) fn record_path(name: &str) -> String {
@@ -125,7 +137,7 @@ impl Fixture {
     pub(crate) fn on(server: ApiServer, options: WriterOptions, wanted: Arc<FakeDesired>, now: Leadership) -> Self {
         let (leadership, receiver) = watch::channel(now);
         let recorder = recorder(server.client(), "replica-1", receiver.clone());
-        let writer = writer::spawn(server.client(), options, wanted.clone(), receiver, recorder);
+        let writer = writer::start(server.client(), options, wanted.clone(), receiver, recorder);
         let watcher = Watcher { server: server.clone(), writer: writer.clone(), seen: BTreeMap::new() };
         let mut watcher = watcher;
         watcher.forward_changes();
@@ -144,14 +156,14 @@ impl Fixture {
         }
         let objects = objects(name, target, is_degraded);
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
-        self.writer.touch([key(name)], Urgency::Answers);
+        self.writer.queue_records([key(name)], Urgency::Answers);
     }
 
     /// Sets a desired target, and marks the targets as incomplete, as if host names were unresolved.
     pub(crate) fn want_incomplete(&self, name: &str, target: &str) {
         let objects = RecordObjects { unsettled: true, ..objects(name, target, false) };
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
-        self.writer.touch([key(name)], Urgency::Answers);
+        self.writer.queue_records([key(name)], Urgency::Answers);
     }
 
     /// Simulates a record whose deletion the deletion guard holds. Its DNSEndpoint stays, without an owner reference.
@@ -159,8 +171,8 @@ impl Fixture {
         let mut objects = objects(name, target, false);
         objects.endpoints[0].metadata.owner_references.clear();
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
-        self.writer.hold([key(name)]);
-        self.writer.touch([key(name)], Urgency::Answers);
+        self.writer.mark_held([key(name)]);
+        self.writer.queue_records([key(name)], Urgency::Answers);
     }
 
     /// Changes the desired target without notifying the writer.
@@ -173,7 +185,7 @@ impl Fixture {
         let mut objects = objects(name, "192.0.2.1", false);
         objects.endpoints[0].api_version = format!("{group}/v1alpha1").into();
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
-        self.writer.touch([key(name)], Urgency::Answers);
+        self.writer.queue_records([key(name)], Urgency::Answers);
     }
 
     /// Sets a desired state without names.
@@ -182,7 +194,7 @@ impl Fixture {
         objects.endpoints[0].spec.endpoints.clear();
         objects.record["status"].as_object_mut().expect("a status").remove("dns");
         self.wanted.records.lock().expect("no panic").insert(key(name), objects);
-        self.writer.touch([key(name)], Urgency::Answers);
+        self.writer.queue_records([key(name)], Urgency::Answers);
     }
 
     /// Deletes the record from the host and the desired state.
@@ -193,7 +205,7 @@ impl Fixture {
 
     pub(crate) fn forget(&self, name: &str) {
         self.wanted.records.lock().expect("no panic").remove(&key(name));
-        self.writer.touch([key(name)], Urgency::Answers);
+        self.writer.queue_records([key(name)], Urgency::Answers);
     }
 
     /// Waits until the DNSEndpoint and the status have the target.

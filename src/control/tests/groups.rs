@@ -137,7 +137,7 @@ async fn without_groups_objects_in_an_unwatched_group_are_updated() {
     let (_leadership, receiver) = tokio::sync::watch::channel(leader());
     let recorder = mcdns_control::recorder(server.client(), "replica", receiver.clone());
     let options = WriterOptions { endpoint_groups: Vec::new(), ..WriterOptions::new("fed") };
-    let _writer = mcdns_control::writer::spawn(server.client(), options, wanted.wanted.clone(), receiver, recorder);
+    let _writer = mcdns_control::writer::start(server.client(), options, wanted.wanted.clone(), receiver, recorder);
     wanted.idle(Duration::from_mins(10)).await;
     let (writes, object) = (server.writes_to(OTHER), server.get(&format!("{OTHER}/service-web")).expect("it stays"));
     assert_eq!(object["spec"]["endpoints"][0]["targets"], json!(["192.0.2.1"]));

@@ -1,7 +1,5 @@
 //! The writer and the Lease against an in-process API server.
 
-#![allow(deprecated, reason = "these tests cover the released interface too")]
-
 mod clusters;
 mod discovered;
 mod fixture;

@@ -184,7 +184,7 @@ async fn a_server_that_prunes_fields_is_not_written_to_for_ever() {
     fixture.want("web", "192.0.2.1", false);
     fixture.until_written("web", "192.0.2.1").await;
     fixture.idle(Duration::from_hours(5)).await;
-    fixture.writer.touch([key("web")], Urgency::Status);
+    fixture.writer.queue_records([key("web")], Urgency::Status);
     fixture.idle(Duration::from_mins(5)).await;
     assert_eq!(fixture.server.writes_to("").len(), 2);
 }
@@ -616,7 +616,7 @@ async fn without_a_watch_objects_are_read_before_writing() {
     let recorder = mcdns_control::recorder(first.server.client(), "r", receiver.clone());
     let options = WriterOptions::new("fed");
     let client = first.server.client();
-    let writer = mcdns_control::writer::spawn(client, options, first.wanted.clone(), receiver, recorder);
+    let writer = mcdns_control::writer::start(client, options, first.wanted.clone(), receiver, recorder);
     first.server.until("it reads", |server| server.log().iter().any(|one| one.method == "GET")).await;
     first.idle(Duration::from_mins(1)).await;
     assert_eq!(first.server.writes_to("").len(), written);

@@ -9,14 +9,16 @@ use std::{
 };
 
 use mcdns_control::{
-    Desired, Leadership, RecordObjects, Urgency, WriterHandle, WriterOptions, drain, record_objects, recorder,
+    Leadership, RecordObjects, Urgency, WriterHandle, WriterOptions,
+    desired::{DesiredState, DiscoveredEndpoints, objects_of},
+    drain, recorder,
     traffic::{self, TrafficObject, TrafficStatus},
     writer,
 };
 use mcdns_engine::{Engine, Options};
 use mcdns_model::{
     ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
-    RecordKey, RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
+    RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
     check::{Diagnostic, Finding, FindingCode},
     traffic::{Drain, DrainPhase, Policy},
     view::View,
@@ -41,13 +43,17 @@ struct LeaderState {
 
 struct Leader(Mutex<LeaderState>);
 
-impl Desired for Leader {
-    fn objects(&self, key: &RecordKey) -> Option<RecordObjects> {
-        record_objects(&self.0.lock().expect("no panic").engine, key, &[], Vec::new())
+impl DesiredState for Leader {
+    fn objects(&self, key: &RecordId) -> Option<RecordObjects> {
+        objects_of(&self.0.lock().expect("no panic").engine, None, key, &[], Vec::new())
     }
 
-    fn record_keys(&self) -> Vec<RecordKey> {
-        self.0.lock().expect("no panic").engine.record_keys().cloned().collect()
+    fn record_ids(&self) -> Vec<RecordId> {
+        self.0.lock().expect("no panic").engine.inspect().record_ids().cloned().collect()
+    }
+
+    fn discovered(&self, _: &str) -> DiscoveredEndpoints {
+        DiscoveredEndpoints::Unknown
     }
 
     fn is_complete(&self) -> bool {
@@ -56,12 +62,12 @@ impl Desired for Leader {
 
     fn traffic_status(&self, object: &TrafficObject) -> Option<TrafficStatus> {
         let state = self.0.lock().expect("no panic");
-        object.status(&state.engine, &state.findings, |_| state.limitations.clone(), state.now)
+        object.desired_status(&state.engine, &state.findings, |_| state.limitations.clone(), state.now)
     }
 
     fn traffic_objects(&self) -> Vec<(TrafficObject, Urgency)> {
         let state = self.0.lock().expect("no panic");
-        traffic::all(&state.engine, &state.findings)
+        traffic::objects(&state.engine, &state.findings)
     }
 }
 
@@ -93,7 +99,7 @@ impl Host {
         let (server, leader) = (api_server(), Arc::new(Leader(Mutex::new(state))));
         let (leadership, receiver) = watch::channel(leader_in_term(1));
         let recorder = recorder(server.client(), "replica-1", receiver.clone());
-        let writer = writer::spawn(server.client(), WriterOptions::new("fed"), leader.clone(), receiver, recorder);
+        let writer = writer::start(server.client(), WriterOptions::new("fed"), leader.clone(), receiver, recorder);
         writer.stands_complete(&ALL);
         let host = Self { server, leader, writer, leadership };
         let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
@@ -137,7 +143,7 @@ impl Host {
         let now = Some(state.now);
         let update = state.engine.load(&[Observation { key, object: object.map(Arc::new) }], now);
         drop(state);
-        self.writer.touch(update.records.iter().map(RecordKey::from), Urgency::Answers);
+        self.writer.queue_records(update.records.iter().cloned(), Urgency::Answers);
         self.touch();
     }
 
@@ -186,10 +192,8 @@ impl Host {
     }
 
     fn refuse(&self, key: &ObjectKey, field: &str) {
-        // The public functions that compute a status take only released diagnostics.
-        let key = mcdns_model::ObjectKey::from(key);
         let finding = Finding { field: Some(field.to_owned()), ..Finding::new(FindingCode::WrongObject, "is invalid") };
-        self.state().findings.push(Diagnostic { subject: Some(key.into()), ..finding.into() });
+        self.state().findings.push(Diagnostic { subject: Some(key.clone().into()), ..finding.into() });
         self.touch();
     }
 
@@ -425,7 +429,7 @@ async fn pools_come_and_go_with_the_policy_and_wait_for_their_crd() {
     let status = host.status(&record).await;
     assert_eq!((&status["pools"], &status["domain"]), (&Value::Null, &json!("example.com")));
     let writes = host.server.writes_to(&record).len();
-    host.writer.touch([key("web")], Urgency::Answers);
+    host.writer.queue_records([key("web")], Urgency::Answers);
     sleep(QUIET).await;
     assert_eq!(host.server.writes_to(&record).len(), writes);
     assert!(host.writer.report().borrow().problems.is_empty());
@@ -481,12 +485,12 @@ async fn statuses_have_all_views_and_dnsendpoints_only_the_last() {
     let addresses = |text: Value| ["192.0.2.1", "192.0.2.2"].map(|one| text.to_string().contains(one));
     let written = || {
         let groups = ["externaldns.k8s.io".to_owned()];
-        let objects = record_objects(&host.state().engine, &key("web"), &groups, Vec::new()).expect("a record");
+        let objects = objects_of(&host.state().engine, None, &key("web"), &groups, Vec::new()).expect("a record");
         [objects.record["status"]["dns"].clone(), json!(objects.endpoints[0])].map(addresses)
     };
     assert_eq!(written(), [[true, true], [false, true]]);
-    let id = RecordId::from(&key("web"));
-    let mut record = host.state().engine.record_object(&id).expect("a record").clone();
+    let id = key("web");
+    let mut record = host.state().engine.facts().record_object(&id).expect("a record").clone();
     Arc::make_mut(&mut record).views = Some(mcdns_model::view::parse_annotation("192.0.2.1"));
     let annotated = Observation { key: id.object_key().expect("a key"), object: Some(record) };
     host.state().engine.load(&[annotated], None);

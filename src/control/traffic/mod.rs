@@ -12,7 +12,7 @@ pub(crate) mod wire;
 
 use std::{borrow::Cow, fmt, sync::Arc};
 
-use mcdns_api::{Condition, internal::LastValid};
+use mcdns_api::{Condition, policy::LastValid};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
@@ -23,8 +23,6 @@ use mcdns_model::{
 use mcdns_runtime::{SourceId, State};
 use serde_json::{Value, json};
 
-#[allow(deprecated, reason = "the released path")]
-pub use crate::compat::all;
 use crate::{
     Notice, Regarding, Urgency,
     desired::condition,
@@ -33,7 +31,6 @@ use crate::{
 
 /// A TrafficPolicy or a Drain in the host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum TrafficObject {
     /// A TrafficPolicy.
     Policy(NamespacedName),
@@ -92,7 +89,7 @@ impl TrafficObject {
     /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings`
     /// are the [`host_findings`]. `limitations` lists the parts of a policy that a publisher, zone transfers or
     /// DNSEndpoints cannot express.
-    pub(crate) fn desired_status(
+    pub fn desired_status(
         &self,
         engine: &Engine,
         findings: &[Diagnostic],
@@ -326,7 +323,7 @@ pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnos
 }
 
 /// Returns every TrafficPolicy and Drain, refused ones included. `findings` are the [`host_findings`].
-pub(crate) fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
+pub fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
     let mut objects: SortedSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
     objects.extend(engine.traffic().policy_names().cloned().map(TrafficObject::Policy));
     objects.extend(engine.traffic().drain_names().map(|name| TrafficObject::drain(engine, name)));

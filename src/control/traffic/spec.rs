@@ -3,9 +3,8 @@
 
 use mcdns_api::{
     LabelSelector, LabelSelectorRequirement,
-    internal::{ClientMatchSpec, ClientRuleSpec, FailoverSpec, HealthCheckSpec, PinSpec, PolicySpec, ReadinessSpec},
-    traffic as api,
-    traffic::format_time,
+    policy::{ClientMatchSpec, ClientRuleSpec, FailoverSpec, HealthCheckSpec, PinSpec, PolicySpec, ReadinessSpec},
+    traffic::{self as api, format_time},
 };
 use mcdns_config::parse::show_duration;
 use mcdns_model::{

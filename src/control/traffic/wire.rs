@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use mcdns_api::{
-    LoadBalancerIngress, LoadBalancerStatus, internal, traffic as api,
-    traffic::{format_time, parse_time},
+    LoadBalancerIngress, LoadBalancerStatus, policy,
+    traffic::{self as api, format_time, parse_time},
 };
 use mcdns_config::parse::{duration, show_duration};
 use mcdns_engine::PolicyReport;
@@ -19,11 +19,11 @@ use serde_json::{Value, json};
 /// `status` of a TrafficPolicy, without conditions.
 pub(crate) fn policy_status(PolicyReport { object, status, outlook, .. }: &PolicyReport) -> Value {
     let records = status.records.iter().map(record_health).collect();
-    let views = status.views.iter().map(|(name, records)| internal::ViewStatus {
+    let views = status.views.iter().map(|(name, records)| policy::ViewStatus {
         name: name.to_string(),
         records: records.iter().map(record_health).collect(),
     });
-    json!(internal::PolicyStatus {
+    json!(policy::PolicyStatus {
         conditions: Vec::new(),
         next_pin_time: outlook.next_pin.map(|time| format_time(time.0)),
         observed_generation: object.object_generation,
@@ -34,8 +34,8 @@ pub(crate) fn policy_status(PolicyReport { object, status, outlook, .. }: &Polic
     })
 }
 
-fn pin_status(PinStatus { workload, pin, effect, next_pools }: &PinStatus) -> internal::PinStatus {
-    internal::PinStatus {
+fn pin_status(PinStatus { workload, pin, effect, next_pools }: &PinStatus) -> policy::PinStatus {
+    policy::PinStatus {
         by_person: pin.by_person,
         creation_time: format_time(pin.created.0),
         failover_time: format_time(pin.since.0),
@@ -49,7 +49,7 @@ fn pin_status(PinStatus { workload, pin, effect, next_pools }: &PinStatus) -> in
     }
 }
 
-fn record_health(RecordHealth { record, view }: &RecordHealth) -> internal::RecordStatus {
+fn record_health(RecordHealth { record, view }: &RecordHealth) -> policy::RecordStatus {
     let addresses = view.addresses.iter().map(|(address, verdict)| {
         let verdict = match verdict {
             AddressVerdict::Passing => "Passing",
@@ -59,7 +59,7 @@ fn record_health(RecordHealth { record, view }: &RecordHealth) -> internal::Reco
         };
         api::AddressHealth { address: address.to_string(), verdict: verdict.to_owned() }
     });
-    let internal::TierStatus { active_tiers, failed_tiers, recovering_tiers } = tier_status(&view.tiers);
+    let policy::TierStatus { active_tiers, failed_tiers, recovering_tiers } = tier_status(&view.tiers);
     let health = api::RecordHealth {
         active_pools: view.active_pools.iter().map(ToString::to_string).collect(),
         active_tiers,
@@ -70,20 +70,20 @@ fn record_health(RecordHealth { record, view }: &RecordHealth) -> internal::Reco
         name: record.name.name.to_string(),
         recovering_tiers,
     };
-    let client_rules = view.rules.iter().map(|(name, view)| internal::ClientRuleStatus {
+    let client_rules = view.rules.iter().map(|(name, view)| policy::ClientRuleStatus {
         active_pools: view.active_pools.iter().map(ToString::to_string).collect(),
         ipv6: view.ipv6.as_deref().map(tier_status),
         name: name.to_string(),
         tiers: tier_status(&view.tiers),
     });
-    internal::RecordStatus { client_rules: client_rules.collect(), health, ipv6: view.ipv6.as_deref().map(tier_status) }
+    policy::RecordStatus { client_rules: client_rules.collect(), health, ipv6: view.ipv6.as_deref().map(tier_status) }
 }
 
-fn tier_status(TierState { failed, recovering, active }: &TierState) -> internal::TierStatus {
+fn tier_status(TierState { failed, recovering, active }: &TierState) -> policy::TierStatus {
     let index = |tier: usize| i64::try_from(tier).unwrap_or(i64::MAX);
     let recovering =
         recovering.iter().map(|(tier, end)| api::RecoveringTier { tier: index(*tier), until: format_time(end.0) });
-    internal::TierStatus {
+    policy::TierStatus {
         active_tiers: active.map(|(first, last)| api::TierRange { first: index(first), last: index(last) }),
         failed_tiers: failed.iter().copied().map(index).collect(),
         recovering_tiers: recovering.collect(),

@@ -73,8 +73,6 @@ pub use self::{
     report::{TIMES, Times, WriterReport},
     webhook::KeptEndpoints,
 };
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::{PublishedZone, spawn};
 use crate::{
     Leadership, Notice, Recorder,
     desired::DesiredState,
@@ -135,9 +133,11 @@ pub enum Urgency {
 
 /// The annotation of a Domain that publishes the serial of its zone.
 #[derive(Debug, Clone)]
-pub(crate) struct SerialAnnotation {
-    pub(crate) serial: Serial,
-    pub(crate) text: String,
+pub struct SerialAnnotation {
+    /// The serial in `text`.
+    pub serial: Serial,
+    /// The value of the annotation.
+    pub text: String,
 }
 
 /// Passes work to the writer. Cheap to clone; no call ever blocks.
@@ -171,7 +171,7 @@ struct PendingWork {
 }
 
 /// Starts the writer. It writes while `leadership` allows it, and reports Events through `recorder`.
-pub(crate) fn start(
+pub fn start(
     client: Client,
     options: WriterOptions,
     desired: Arc<dyn DesiredState>,
@@ -187,7 +187,7 @@ pub(crate) fn start(
 
 impl WriterHandle {
     /// Queues these records, which may have changed or been deleted.
-    pub(crate) fn queue_records(&self, keys: impl IntoIterator<Item = RecordId>, urgency: Urgency) {
+    pub fn queue_records(&self, keys: impl IntoIterator<Item = RecordId>, urgency: Urgency) {
         let priority = match urgency {
             Urgency::Answers => Priority::Answers,
             Urgency::Status => Priority::Status,
@@ -212,7 +212,7 @@ impl WriterHandle {
 
     /// Reports records whose deletion the deletion guard holds. Followers track them too, because a follower may be the
     /// leader by the time that their DNSEndpoints must be deleted.
-    pub(crate) fn mark_held(&self, records: impl IntoIterator<Item = RecordId>) {
+    pub fn mark_held(&self, records: impl IntoIterator<Item = RecordId>) {
         self.inbox.put(|pending| pending.held.extend(records));
     }
 
@@ -245,7 +245,7 @@ impl WriterHandle {
     }
 
     /// Sets the serial annotations of Domains.
-    pub(crate) fn annotate(&self, domains: impl IntoIterator<Item = (NamespacedName, SerialAnnotation)>) {
+    pub fn annotate(&self, domains: impl IntoIterator<Item = (NamespacedName, SerialAnnotation)>) {
         self.inbox.put(|pending| pending.published.extend(domains));
     }
 

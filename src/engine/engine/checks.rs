@@ -58,7 +58,6 @@ impl Engine {
     }
 
     /// Counts the reviews of members' checks so far, which measures the cost of steps.
-    #[doc(hidden)]
     pub fn check_reviews(&self) -> u64 {
         self.checks.reviews()
     }

@@ -104,7 +104,6 @@ impl Engine {
     }
 
     /// Like [`Engine::apply_probes`], but `flags` also says which probes were redirected to HTTPS.
-    #[doc(hidden)]
     pub fn apply_flagged_probes(
         &mut self,
         results: Vec<(Probe, ProbeResult)>,

@@ -14,10 +14,9 @@ mod step;
 mod transitions;
 
 use std::{
-    any::Any,
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
 
 use mcdns_dns::{OwnerName, Ttl};
@@ -45,8 +44,6 @@ pub struct Engine {
     /// False until the first observations.
     started: bool,
     checks: CheckIndex,
-    /// Caches the values that the methods in `compat` return by reference. Every update clears it.
-    pub(crate) compat_cache: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 impl Engine {
@@ -63,7 +60,6 @@ impl Engine {
             layers: Layers::default(),
             started: false,
             checks: CheckIndex::default(),
-            compat_cache: OnceLock::new(),
         }
     }
 
@@ -89,7 +85,6 @@ impl Engine {
     }
 
     /// Sets the TTL of the discovered names for which no annotation or policy sets one.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_discovery_ttl(mut self, ttl: Ttl) -> Self {
         self.facts.set_discovery_ttl(ttl);
@@ -119,7 +114,6 @@ impl Engine {
     }
 
     /// Sets `memberSelector`, which findings name.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_member_selector(mut self, selector: mcdns_model::LabelSelector) -> Self {
         self.facts.set_member_selector(selector);
@@ -127,7 +121,6 @@ impl Engine {
     }
 
     /// Names the zones whose clients query a provider, so that their default name server needs no address.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_provider_zones(mut self, zones: BTreeSet<OwnerName>) -> Self {
         self.facts.set_provider_zones(zones);
@@ -135,7 +128,6 @@ impl Engine {
     }
 
     /// Names the zones whose provider locates clients itself, so that mcdns may need no geolocation database.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_geolocated_zones(mut self, zones: BTreeSet<OwnerName>) -> Self {
         self.facts.set_geolocated_zones(zones);
@@ -144,7 +136,6 @@ impl Engine {
 
     /// Names the zones that go to Route 53, each with the view that its publisher reads. There, the clients of each
     /// location count for the health of a name.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_route53_zones(mut self, zones: Vec<(OwnerName, Option<String>)>) -> Self {
         self.facts.set_route53_zones(zones);
@@ -179,7 +170,6 @@ impl Engine {
     }
 
     /// Returns the holders, former holders and mixed hosts.
-    #[doc(hidden)]
     pub fn name_memory(&self) -> &NameMemory {
         self.layers.name_memory()
     }

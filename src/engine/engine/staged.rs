@@ -39,7 +39,6 @@ impl Engine {
     /// Sets whether this replica has complete data, and whether it is the leader. Returns whether the role has changed.
     /// An engine that never had complete data does not decide which namespace keeps a name that several ask for. It
     /// only adopts what other servers have recorded.
-    #[doc(hidden)]
     pub fn set_holder_role(&mut self, role: HolderRole) -> bool {
         self.layers.set_holder_role(role)
     }
@@ -100,7 +99,6 @@ impl Engine {
     }
 
     /// Sets how the policies in force at linked servers differ from those here. Returns whether that needs an update.
-    #[doc(hidden)]
     pub fn set_foreign_failovers(&mut self, failovers: ForeignFailovers) -> bool {
         self.traffic.set_foreign_failovers(failovers)
     }

@@ -186,7 +186,6 @@ impl Engine {
 
     /// Composes the affected names, and applies the differences to the snapshots.
     pub(super) fn patch(&mut self, affected: AffectedNames) -> Update {
-        self.compat_cache.take();
         self.traffic.reconcile_probes();
         let imports = self.facts.take_changed_imports(matches!(affected, AffectedNames::All), self.layers.views());
         self.checks.note_affected(&affected);

@@ -117,7 +117,6 @@ impl SharedHolds {
     ///
     /// Entries that the follower has `offered` before are skipped, so that it does not keep adding what the leader
     /// removes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_new_holders(mut self, own: &NameHolders, offered: &NameHolders) -> Self {
         self.names.holders = NameHolders::new(self.holders().entries().chain(own.difference(offered)));
@@ -125,7 +124,6 @@ impl SharedHolds {
     }
 
     /// Which namespace keeps each name that several namespaces ask for.
-    #[doc(hidden)]
     pub fn holders(&self) -> &NameHolders {
         &self.names.holders
     }

@@ -23,7 +23,6 @@ use crate::{
 
 /// One hold of any kind.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HoldSummary {
     /// The checksum that releases this hold. It works only once.
     pub checksum: String,

@@ -41,7 +41,6 @@ impl Default for DeletionGuard {
 
 impl DeletionGuard {
     /// The size from which a deletion is held.
-    #[doc(hidden)]
     pub fn threshold(&self) -> Threshold {
         Threshold { min_objects: self.min_objects, percent: self.percent }
     }

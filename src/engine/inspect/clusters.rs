@@ -172,7 +172,6 @@ impl Inspector<'_> {
 
 impl ClusterState {
     /// Whether a file describes the cluster, rather than an object in an API server.
-    #[doc(hidden)]
     pub fn is_from_file(&self) -> bool {
         self.object.origin.is_some()
     }

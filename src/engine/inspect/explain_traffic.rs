@@ -29,7 +29,6 @@ use crate::{
 /// How a TrafficPolicy and drains shape the answers at a name.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct TrafficExplanation {
     /// `namespace/name` of the TrafficPolicy, if there is one.
     pub policy: Option<String>,
@@ -49,7 +48,6 @@ pub struct TrafficExplanation {
 
 /// One step of the evaluation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct StepExplanation {
     /// `clients`, `eligibility`, `health`, `drain`, `failover`, `proximity`, `weights` or `maxAddresses`.
     pub step: String,
@@ -63,7 +61,6 @@ pub struct StepExplanation {
 /// One cluster, external target or record set.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PoolExplanation {
     /// Its name.
     #[schema(value_type = String)]
@@ -83,7 +80,6 @@ pub struct PoolExplanation {
 
 /// One address of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct AddressExplanation {
     /// The address.
     #[schema(value_type = String)]
@@ -99,7 +95,6 @@ pub struct AddressExplanation {
 
 /// The numbers of policies, and of their records by health at this server. A record counts once, in its worst state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TrafficCounts {
     /// Valid policies.
     pub policies: u64,
@@ -125,13 +120,11 @@ struct EvaluationAtName<'a> {
 
 impl TrafficExplanation {
     /// Returns the most detailed list of pools.
-    #[doc(hidden)]
     pub fn detailed_pools(&self) -> &[PoolExplanation] {
         if self.pools_by_set.is_empty() { &self.pools } else { &self.pools_by_set }
     }
 
     /// Names the policy and its site, for a heading.
-    #[doc(hidden)]
     pub fn policy_title(&self) -> Option<String> {
         let site = self.policy_site.as_ref().map(|site| format!(" (site {site})")).unwrap_or_default();
         Some(format!("TrafficPolicy {}{site}", self.policy.as_ref()?))

@@ -40,7 +40,6 @@ pub struct CurrentPin<'a> {
 
 impl<'a> Inspector<'a> {
     /// Returns the pins that apply here, and those that this site refuses.
-    #[doc(hidden)]
     pub fn current_pins(&self) -> Vec<CurrentPin<'a>> {
         let mut all = Vec::new();
         for (workload, state) in self.traffic.failbacks().workloads() {

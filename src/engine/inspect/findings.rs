@@ -90,7 +90,6 @@ impl Inspector<'_> {
     /// Rechecks a master file's warning that the target of an MX, SRV or NS record does not exist. The warning is
     /// dropped if the target has addresses or belongs to a workload, and reworded if the workload's name is a CNAME.
     /// Any other finding is returned unchanged.
-    #[doc(hidden)]
     pub fn with_known_target(&self, mut finding: Diagnostic) -> Option<Diagnostic> {
         if finding.code != FindingCode::ZoneTarget {
             return Some(finding);

@@ -10,7 +10,6 @@ use super::{Inspector, findings::origin_of};
 use crate::layer::ZoneInfo;
 
 /// A name server without an address.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct UnaddressedServer {
     /// The zone that it serves.
@@ -25,7 +24,6 @@ pub struct UnaddressedServer {
 
 impl Inspector<'_> {
     /// Returns the name servers of Domains that have no address.
-    #[doc(hidden)]
     pub fn unaddressed_servers(&self) -> Vec<UnaddressedServer> {
         let mut servers = Vec::new();
         for zone in &self.layer.zones().list {

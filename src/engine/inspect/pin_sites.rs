@@ -28,7 +28,6 @@ const UNCONFIRMED_HELP: &str = "\
 impl Inspector<'_> {
     /// Returns the linked servers at which a policy has other tiers than here. While there are any, `mcdns failback`
     /// needs `--force`, because it would move other traffic there than it shows.
-    #[doc(hidden)]
     pub fn sites_with_other_tiers(&self, name: &NamespacedName) -> BTreeSet<SiteName> {
         let Some(policy) = self.facts.policy(name) else { return BTreeSet::new() };
         let failovers = self.traffic.failbacks().foreign_failovers(name);
@@ -37,7 +36,6 @@ impl Inspector<'_> {
     }
 
     /// Returns a warning for each pin in a zone that the zone's publishing site has not confirmed.
-    #[doc(hidden)]
     pub fn pins_unconfirmed_by_publisher(&self, site: &SiteName, zone: &OwnerName) -> Vec<Diagnostic> {
         let mut findings = Vec::new();
         for (workload, state) in self.traffic.failbacks().workloads() {

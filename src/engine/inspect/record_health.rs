@@ -18,7 +18,6 @@ use crate::layer::{NameState, PoolUsage, RecordState};
 /// How well a workload is served. The worst state sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum WorkloadState {
     /// No healthy pool serves it.
     Down,
@@ -31,7 +30,6 @@ pub enum WorkloadState {
 }
 
 /// The state of a record and its pools.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordHealth {
     /// The state of the record.
@@ -44,7 +42,6 @@ pub struct RecordHealth {
 }
 
 /// The state of one cluster, external target or record set for one record.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolHealth {
     /// The cluster or external target.
@@ -76,9 +73,7 @@ impl PoolHealth {
 }
 
 /// The numbers of workloads that send traffic to one cluster.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct ServedWorkloads {
     /// Those whose names all have another healthy pool, and that no check keeps in the cluster.
     pub movable: usize,
@@ -88,7 +83,6 @@ pub struct ServedWorkloads {
 
 impl<'a> Inspector<'a> {
     /// Returns the health of a record in the view where it is worst; `None` if the record has no name in any view.
-    #[doc(hidden)]
     pub fn health_of(&self, key: &RecordId) -> Option<RecordHealth> {
         let views = self.served().filter(|view| !self.is_only_in_other_views(key, view));
         let all = views.filter_map(|view| view.health_in_view(key));
@@ -99,7 +93,6 @@ impl<'a> Inspector<'a> {
     }
 
     /// Sums each pool's share of the traffic ([`PoolUsage::parts`]) over all records that have a name.
-    #[doc(hidden)]
     pub fn parts_by_pool(&self) -> SortedMap<&'a ClusterName, u64> {
         let mut sums = SortedMap::new();
         let records = self.layer.records().values().filter(|state| self.has_name(state));
@@ -110,7 +103,6 @@ impl<'a> Inspector<'a> {
     }
 
     /// Counts the workloads that still send traffic to each unready cluster, in any view.
-    #[doc(hidden)]
     pub fn workloads_of_lost_clusters(&self) -> SortedMap<ClusterName, ServedWorkloads> {
         let mut workloads = HashMap::<_, (bool, bool), RandomState>::default();
         for view in self.served() {

@@ -25,7 +25,6 @@ use crate::{
 
 /// A record as an overview lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RecordSummary {
     /// The names that it holds, without levels.
     pub names: Vec<OwnerName>,

@@ -13,7 +13,6 @@ use crate::{layer::ComputedRecord, options::EmptyLevels, traffic::Coverage};
 
 /// Where the names of one record lead.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct NameRouting {
     /// The global name, then each region followed by its availability zones. Empty for a host.
     pub levels: Vec<LevelRouting>,
@@ -27,7 +26,6 @@ pub struct NameRouting {
 /// One level of a record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LevelRouting {
     /// Its DNS name.
     #[schema(value_type = String)]
@@ -47,7 +45,6 @@ pub struct LevelRouting {
 
 /// The percentages of a name's traffic that one pool should get and does get.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PoolSplit {
     /// The cluster or external target.
     pub pool: String,
@@ -62,7 +59,6 @@ pub struct PoolSplit {
 
 impl NameRouting {
     /// Returns the most detailed list of shares.
-    #[doc(hidden)]
     pub fn detailed_shares(&self) -> &[PoolSplit] {
         if self.shares_by_set.is_empty() { &self.shares } else { &self.shares_by_set }
     }

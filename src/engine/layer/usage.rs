@@ -14,7 +14,6 @@ use crate::traffic::{Coverage, Evaluation};
 
 /// The health of the names of a record, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub enum NameState {
     /// No pool is in use.
     NoAddresses,
@@ -34,7 +33,6 @@ pub enum NameState {
 
 /// The state and the shares of a record at its global name or hosts. It is computed with the record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RecordUsage {
     /// The worst state that applies.
     pub state: NameState,
@@ -54,19 +52,16 @@ struct SetUsage {
 
 /// One pool of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PoolUsage {
     /// The cluster or external target.
     pub name: ClusterName,
     /// The identifier of its record set, if its cluster has several pools.
-    #[doc(hidden)]
     pub set: Option<Arc<str>>,
     /// The pool's share of the traffic, out of [`RecordUsage::WHOLE`].
     pub parts: u32,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub is_down: bool,
     /// Whether only the cluster is down, and the pool passes a check.
-    #[doc(hidden)]
     pub passes_check: bool,
     /// Its state, if that is a fault.
     pub(crate) fault: Option<PoolState>,
@@ -138,13 +133,11 @@ impl RecordUsage {
     pub const WHOLE: u32 = 1_000_000;
 
     /// Like [`RecordUsage::pools`], but a cluster with several record sets has an entry for each.
-    #[doc(hidden)]
     pub fn pools_by_set(&self) -> &[PoolUsage] {
         self.sets.as_ref().map_or(&self.pools, |sets| &sets.pools)
     }
 
     /// Returns the locations whose clients get no healthy record set at Route 53, such as `the continent EU`.
-    #[doc(hidden)]
     pub fn unserved_locations(&self) -> Vec<String> {
         self.unserved().iter().map(|one| one.location.clone()).collect()
     }

@@ -16,12 +16,10 @@ use super::ServedView;
 use crate::{adapters::Workload, layer::NoCname, store::Lookup, wire::alias_rrset};
 
 /// The start of the identifiers of the sets in [`NameAnnotations::fallback`].
-#[doc(hidden)]
 pub const FALLBACK_PREFIX: &str = "mcdns-fallback/";
 
 /// The provider annotations that apply at a host name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct NameAnnotations {
     /// The record sets that replace the name's addresses. Without any, the name has its merged records.
     pub sets: Vec<AnnotatedSet>,
@@ -43,7 +41,6 @@ pub struct NameAnnotations {
 
 /// The record set of one object in one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct AnnotatedSet {
     /// The identifier and the properties, not yet validated.
     pub routing: Routing,
@@ -55,7 +52,6 @@ pub struct AnnotatedSet {
 
 impl ServedView<'_> {
     /// Returns the provider annotations at a name; `None` if it has none that apply.
-    #[doc(hidden)]
     pub fn annotations_at(&self, name: &OwnerName) -> Option<NameAnnotations> {
         let (key, workload) = self.workload_at(name)?;
         key.host()?;
@@ -106,7 +102,6 @@ impl ServedView<'_> {
 
     /// Whether addresses may replace a CNAME to `target` at `name`, because mcdns follows that target anyway. That is so
     /// if mcdns defines the target, or if it is a load balancer in the status of an object that has the name.
-    #[doc(hidden)]
     pub fn follows_target(&self, name: &OwnerName, target: &OwnerName) -> bool {
         let host = Target::HostName(target.to_string().into());
         self.layer.define(target).is_some()
@@ -115,7 +110,6 @@ impl ServedView<'_> {
 
     /// Returns the CNAME to publish at a name whose written targets differ, where their private addresses cannot be
     /// published. It leads to the oldest target in mcdns's own answer.
-    #[doc(hidden)]
     pub fn cname_to_oldest_target(&self, name: &OwnerName) -> Option<Rrset> {
         let (key, _) = self.workload_at(name)?;
         let NoCname::TargetsDiffer(targets) = self.cname_at(&key, name)?.err()? else { return None };

@@ -70,7 +70,6 @@ impl ServedView<'_> {
     }
 
     /// The number of addresses at all names that a record owns.
-    #[doc(hidden)]
     pub fn address_count(&self, key: &RecordId) -> usize {
         let Some(state) = self.layer.records().get(key) else { return 0 };
         let owned = state.wanted.iter().filter(|(name, _)| self.layer.holds(&state.claimant, name));

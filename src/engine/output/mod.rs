@@ -21,9 +21,8 @@ pub use self::{
 };
 use crate::{inspect::Inspector, names::NameSet};
 
-/// The answers and names of one view, or of an engine without views. Outside `compat`, the engine never returns this
-/// type for the *union*, which combines the addresses of all views, so code cannot serve or publish the union by
-/// mistake.
+/// The answers and names of one view, or of an engine without views. The engine never returns this type for the
+/// *union*, which combines the addresses of all views, so code cannot serve or publish the union by mistake.
 ///
 /// ```
 /// # let engine = mcdns_engine::Engine::new(Default::default());

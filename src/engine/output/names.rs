@@ -81,13 +81,13 @@ impl ServedView<'_> {
 
     /// True if the name is a level of a service record without targets, which holds a CNAME to the level above.
     pub fn is_empty_level(&self, wanted: &WantedName) -> bool {
-        let Some(record) = wanted.record.as_ref().and_then(|_| self.owner_of(&wanted.owner)) else { return false };
+        let Some(record) = &wanted.record else { return false };
         // While a target's host name is unresolved, the level may only appear to be empty.
         if wanted.unsettled.is_some() {
             return false;
         }
         let Some(alias) = wanted.rrset(RecordType::CNAME) else { return false };
-        let Some(global) = self.layer.records().get(&record).and_then(|state| state.global_of(&wanted.owner)) else {
+        let Some(global) = self.layer.records().get(record).and_then(|state| state.global_of(&wanted.owner)) else {
             return false;
         };
         let target = alias.data().first().and_then(|data| OwnerName::from_wire(data).ok());
@@ -163,7 +163,6 @@ impl ServedView<'_> {
 
     /// The names that may have lost their answer in an update because of an object in their own application namespace,
     /// each with that object.
-    #[doc(hidden)]
     pub fn losses_by_namespace(&self, update: &Update, system_namespace: &str) -> SortedMap<OwnerName, Arc<ObjectKey>> {
         let mut losses = SortedMap::new();
         for change in self.own_part(update).changes.iter().filter(|change| change.before.is_some()) {
@@ -184,7 +183,6 @@ impl ServedView<'_> {
     }
 
     /// The namespace of the record that has a name.
-    #[doc(hidden)]
     pub fn namespace_of(&self, name: &OwnerName) -> Option<Arc<str>> {
         Some(self.layer.owner_of(name)?.name.namespace)
     }
@@ -230,7 +228,7 @@ impl ServedView<'_> {
             rrsets,
             targets,
             ttl,
-            record: record.as_ref().map(Into::into),
+            record: record.clone(),
             reason,
             unsettled: unresolved,
             infrastructure,

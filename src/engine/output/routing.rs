@@ -9,16 +9,14 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-#[allow(deprecated, reason = "publishers receive the released spec")]
-use mcdns_model::compat::{HealthCheck, TrafficPolicy};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     collections::{CollectBTree as _, SortedMap},
     health::ClusterPhase,
     steering::{ClusterTarget, LoadBalancer, Target},
     traffic::{
-        AddedField, AddressVerdict, ClientRule, Decider, Decision, Drain, Family, HealthView, Policy, ReadyEndpoints,
-        Removal,
+        AddedField, AddressVerdict, CheckPolicy, ClientRule, Decider, Decision, Drain, Family, HealthView, Policy,
+        ReadyEndpoints, Removal,
     },
 };
 use mcdns_plan::WantedName;
@@ -31,14 +29,13 @@ use crate::{
 
 /// A TrafficPolicy as it applies at one name, for a provider that can route by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(deprecated, reason = "publishers receive the released spec")]
 pub struct NamePolicy {
     /// The TrafficPolicy.
     pub source: NamespacedName,
     /// Its spec.
-    pub spec: Arc<TrafficPolicy>,
+    pub spec: Arc<Policy>,
     /// Its check, with the record's host name as the default for its HTTP host.
-    pub check: Option<Arc<HealthCheck>>,
+    pub check: Option<Arc<CheckPolicy>>,
     /// True at a region or availability-zone name, where tiers and proximity do not apply.
     pub is_level: bool,
     /// The pools whose addresses are in the plain records of [`WantedName`], for a provider that cannot route. All have
@@ -52,7 +49,6 @@ pub struct NamePolicy {
 
 /// A client rule as it applies at one name, for a provider that can route by geolocation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct RoutedRule {
     /// The rule.
     pub rule: ClientRule,
@@ -137,33 +133,24 @@ impl AudienceResult {
 
 impl ServedView<'_> {
     /// Returns the policy at each of these names that has one.
-    #[allow(deprecated, reason = "publishers receive the released spec")]
     pub fn name_policies(&self, names: &[WantedName]) -> BTreeMap<OwnerName, NamePolicy> {
         let mut by_record: SortedMap<RecordId, Vec<&OwnerName>> = SortedMap::new();
         for name in names.iter().filter(|name| !name.targets.is_empty()) {
-            let owner = name.record.as_ref().and_then(|_| self.owner_of(&name.owner));
-            if let Some(record) = owner.filter(|record| self.traffic.governing_policy(record).is_some()) {
+            if let Some(record) = name.record.clone().filter(|record| self.traffic.governing_policy(record).is_some()) {
                 by_record.entry(record).or_default().push(&name.owner);
             }
         }
         let mut policies = BTreeMap::new();
-        let mut specs = SortedMap::new();
         for (record, owners) in &by_record {
             let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
             let Some(source) = &evaluation.source else { continue };
             let ready = self.layer.tracked().get(record).map_or(&evaluation.general.ready, |tracked| &tracked.damped);
             let published = &evaluation.published;
             let unchecked_decision = self.unchecked_decision(record, &evaluation);
-            let convert = |policy: &Policy| Arc::new(TrafficPolicy::from(policy));
             let written = self.facts.policy(source);
             let has_record_sets = evaluation.has_record_sets();
-            // The records of a policy share one spec, unless their sources add weights to it. The weights of record
-            // sets reach publishers as annotations.
-            let spec = match written.filter(|one| has_record_sets || Arc::ptr_eq(one, &evaluation.general.policy)) {
-                Some(policy) => specs.entry(source.clone()).or_insert_with(|| convert(policy)).clone(),
-                None => convert(&evaluation.general.policy),
-            };
-            let check = evaluation.check.as_deref().map(|check| Arc::new(HealthCheck::from(check)));
+            // The weights of record sets reach publishers as annotations.
+            let spec = written.filter(|_| has_record_sets).unwrap_or(&evaluation.general.policy);
             for (owner, coverage) in owners.iter().filter_map(|owner| coverages.get_key_value(*owner)) {
                 // A provider must not fail over by itself to objects with another kind of routing.
                 let with_standbys = !has_record_sets;
@@ -171,7 +158,7 @@ impl ServedView<'_> {
                 let policy = NamePolicy {
                     source: source.clone(),
                     spec: spec.clone(),
-                    check: check.clone(),
+                    check: evaluation.check.clone(),
                     is_level: matches!(coverage, Coverage::Level { .. }),
                     active: evaluation.general.routed_pools(published, coverage, ready, false),
                     healthy: evaluation.general.routed_pools(published, coverage, ready, with_standbys),
@@ -184,7 +171,6 @@ impl ServedView<'_> {
     }
 
     /// Returns the client rules at each of these global names and hosts.
-    #[doc(hidden)]
     pub fn client_rules(&self, names: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
         let mut all = SortedMap::<OwnerName, Vec<RoutedRule>>::new();
         for (record, names) in &self.by_record(names) {
@@ -221,7 +207,6 @@ impl ServedView<'_> {
     }
 
     /// Returns the [`AddedField`]s of each of these policies. Policies without any are omitted.
-    #[doc(hidden)]
     pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
         let mut all = SortedMap::new();
         for name in policies {
@@ -235,7 +220,6 @@ impl ServedView<'_> {
 
     /// Returns the failed targets of the record that owns a name: those that fail their health check, those that the
     /// record no longer has, and those whose cluster has stayed unready for the grace period or has no ready backend.
-    #[doc(hidden)]
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
         let Some(record) = self.owner_of(name) else { return failed };
@@ -292,7 +276,6 @@ impl ServedView<'_> {
     }
 
     /// Returns those of these names from which a cordon keeps an object.
-    #[doc(hidden)]
     pub fn cordoned_names(&self, names: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let context = self.layer.context();
         let mut cordoned = BTreeSet::new();

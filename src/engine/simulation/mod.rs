@@ -100,7 +100,6 @@ impl Simulator {
     }
 
     /// Returns the copied engine, with the changes that [`Simulator::apply`] has made.
-    #[doc(hidden)]
     pub fn engine(&self) -> &Engine {
         &self.0
     }

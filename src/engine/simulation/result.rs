@@ -176,7 +176,6 @@ pub enum Detection {
 
 /// What a change means for the clients of a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub enum SimulatedOutcome {
     /// Other pools take the traffic.
     Moved,

@@ -13,7 +13,6 @@ use crate::{engine::Engine, inspect::Inspector, layer::Claimant, traffic::DrainS
 
 /// A change to simulate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Scenario {
     /// Clusters, external targets and whole regions fail.
     Fail {
@@ -43,7 +42,6 @@ impl Simulator {
     }
 
     /// Like [`Simulator::simulate`]. `inspect` sees the copy just before the scenario changes it.
-    #[doc(hidden)]
     pub fn apply(
         &mut self,
         scenario: &Scenario,

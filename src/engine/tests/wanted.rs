@@ -54,7 +54,10 @@ fn every_name_comes_with_the_targets_of_the_clusters_there() {
     let expected = ["c1 10.20.30.1 10.20.30.1", "c1 a9.lb.test 10.20.30.3", "c2 10.20.30.2 10.20.30.2"];
     assert_eq!(target_lines(&global.targets), expected);
     assert!(global.reason.ends_with(": c1, c2"), "{}", global.reason);
-    assert_eq!(global.record.as_ref().map(|record| record.kind), Some(RecordKind::Service));
+    assert_eq!(
+        global.record.as_ref().map(|record| &record.requester),
+        Some(&mcdns_model::Requester::Object(RecordKind::Service))
+    );
     let region =
         federation.engine.default_view().wanted_name(&name("example.com"), &name(&format!("{PREFIX}.eu.example.com")));
     assert_eq!(target_lines(&region.expect("a region").targets), ["c2 10.20.30.2 10.20.30.2"]);

@@ -41,7 +41,6 @@ impl Causes {
     }
 
     /// The cause of the changes that a dynamic update of a zone asks for.
-    #[doc(hidden)]
     pub fn dynamic_update(apex: &OwnerName) -> String {
         format!("a dynamic update of {apex}")
     }
@@ -52,7 +51,6 @@ impl Causes {
     }
 
     /// The zone whose dynamic update caused the changes, if any.
-    #[doc(hidden)]
     pub fn updated_zone(&self) -> Option<&OwnerName> {
         self.updated_zone.as_ref()
     }

@@ -52,7 +52,6 @@ impl ZoneDigests {
     }
 
     /// Like [`ZoneDigests::of`], with the strong digest too. Both also cover the `extra` hashes.
-    #[doc(hidden)]
     pub fn both_of(
         &self,
         apex: &OwnerName,

@@ -7,7 +7,6 @@ use super::Severity;
 use crate::Timestamp;
 
 /// The most problems that one check lists, unless all are asked for.
-#[doc(hidden)]
 pub const MAX_PROBLEMS: usize = 5;
 
 /// The type of a condition that each Domain has. Its reason is the leader's verdict.
@@ -30,7 +29,6 @@ pub enum Verdict {
 
 /// One line of the checklist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Check {
     /// What is checked, such as `members` or `publisher aws`.
     pub name: String,
@@ -49,7 +47,6 @@ pub struct Check {
 
 /// Why a check does not pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct Problem {
     /// `warning` or `error`.
     pub verdict: Verdict,
@@ -71,7 +68,6 @@ pub struct Problem {
 
 /// The verdicts by who has to act.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct ScopeVerdicts {
     /// That of the problems for the operators of mcdns.
     pub installation: Verdict,
@@ -134,7 +130,6 @@ impl Check {
     }
 
     /// A check that could not run. The summary says why.
-    #[doc(hidden)]
     pub fn skipped(name: impl Into<String>, summary: impl Into<String>) -> Self {
         Self { is_skipped: true, ..Self::new(name, summary) }
     }
@@ -150,7 +145,6 @@ impl Check {
     }
 
     /// Adds a problem, and only counts those beyond `limit`.
-    #[doc(hidden)]
     pub fn push_up_to(&mut self, problem: Problem, limit: usize) {
         let verdict = problem.verdict;
         if verdict == Verdict::Ok {

@@ -116,7 +116,6 @@ fn with_server_names<'a>(what: &'a str, servers: SortedMap<Finding, Vec<&'a str>
 }
 
 /// Returns the help that lists the NS records and the glue with which the parent delegates a zone.
-#[doc(hidden)]
 pub fn delegation_help(apex: &OwnerName, name_servers: &NameServers) -> String {
     if name_servers.is_empty() {
         return format!("add the NS records of {apex} to the parent zone");
@@ -230,7 +229,6 @@ fn differing_names(apex: &OwnerName, theirs: &BTreeSet<OwnerName>, zone: &ZoneSa
 }
 
 /// The part of [`compare`] that reports different serials. Each of the zone's `primaries` may have its own.
-#[doc(hidden)]
 pub fn serials(apex: &OwnerName, servers: &[(String, ServerSays)], primaries: usize) -> Option<Finding> {
     let mut by_serial: SortedMap<u32, Vec<&str>> = SortedMap::new();
     for (name, says) in servers {

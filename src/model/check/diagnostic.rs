@@ -60,7 +60,6 @@ impl Finding {
     }
 
     /// Returns the file, object, field and message on one line.
-    #[doc(hidden)]
     pub fn headline(&self) -> String {
         let file = self.place.as_ref().map(|place| &*place.file);
         let parts = [file, self.object.as_deref(), self.field.as_deref(), Some(&self.message)];

@@ -41,7 +41,6 @@ impl Annotations {
     }
 
     /// Returns the prefix under which a key is written, so that advice can use the same one.
-    #[doc(hidden)]
     pub fn prefix_of(&self, key: &str) -> &str {
         self.entry(key).and_then(|(full, _)| full.strip_suffix(key)).unwrap_or_default()
     }

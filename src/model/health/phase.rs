@@ -128,11 +128,16 @@ impl ClusterPhase {
 #[cfg(test)]
 mod tests {
     use super::{ClusterPhase::*, *};
+    use crate::{ClusterFact, Condition};
 
     const DAY: i64 = 86_400;
 
     fn second(number: i64) -> Timestamp {
         Timestamp(number * 1000)
+    }
+
+    fn true_since(since: i64) -> Condition {
+        Condition { status: ConditionStatus::True, since: Some(second(since)), reason: None }
     }
 
     fn at(status: ConditionStatus, since: Option<i64>, now: i64) -> ReadinessAt {
@@ -150,6 +155,37 @@ mod tests {
         assert_eq!(phases(159), [InGrace { until: second(160) }, kept, CheckFailed]);
         assert_eq!(phases(160), [GraceOver, kept, CheckFailed]);
         assert_eq!(phases(100 + DAY), [GraceOver, GraceOver, CheckFailed]);
+    }
+
+    #[test]
+    fn a_cluster_that_is_ready_and_offline_is_ready() {
+        let both = ClusterFact { ready: Some(true_since(0)), offline: Some(true_since(0)), ..ClusterFact::default() };
+        let at = ReadinessAt { readiness: both.readiness(), ..at(ConditionStatus::False, None, 500) };
+        assert_eq!(at.without_check(), Ready);
+    }
+
+    #[test]
+    fn without_a_ready_condition_the_grace_period_starts_with_offline() {
+        let gone = ClusterFact { offline: Some(true_since(100)), ..ClusterFact::default() };
+        let phase = |now| ReadinessAt { readiness: gone.readiness(), ..at(ConditionStatus::False, None, now) };
+        assert_eq!(phase(159).without_check(), InGrace { until: second(160) });
+        assert_eq!(phase(160).without_check(), GraceOver);
+    }
+
+    #[test]
+    fn without_a_usable_transition_time_the_first_observation_starts_the_grace_period() {
+        for since in [None, Some(9_000)] {
+            let phase =
+                |now| ReadinessAt { first_unready: Some(second(50)), ..at(ConditionStatus::Unknown, since, now) };
+            assert_eq!(phase(60).without_check(), InGrace { until: second(110) });
+            assert_eq!(phase(110).without_check(), GraceOver);
+        }
+    }
+
+    #[test]
+    fn without_a_clock_the_grace_period_is_over() {
+        let down = ReadinessAt { now: None, ..at(ConditionStatus::False, Some(100), 100) };
+        assert_eq!(down.without_check(), GraceOver);
     }
 
     #[test]

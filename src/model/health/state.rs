@@ -78,7 +78,6 @@ impl Monitor {
     }
 
     /// Like [`Monitor::take`], but one failure suffices, because the member's check has just failed too.
-    #[doc(hidden)]
     pub fn take_after_failed_check(&mut self, outcome: ProbeOutcome, at: Timestamp) -> bool {
         self.record(outcome, at, 1)
     }

@@ -171,7 +171,6 @@ impl ResourceKind {
 
 impl SourceKind {
     /// The facts about the first kind of route that it reads.
-    #[doc(hidden)]
     pub fn route(self) -> Option<&'static RouteKind> {
         ResourceKind::routes().map(|(_, route)| route).find(|route| route.source == self)
     }

@@ -21,7 +21,7 @@ pub use self::{
     key::{EndpointId, ObjectKey},
     kind::{EndpointFamily, ResourceKind},
     kind_facts::{ReportField, RouteKind},
-    record::{RecordId, RecordKey, RecordKind, Requester},
+    record::{RecordId, RecordKind, Requester},
     reference::ObjectRef,
     time::Timestamp,
     workload::{WorkloadKind, WorkloadRef},

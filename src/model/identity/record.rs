@@ -41,15 +41,6 @@ pub enum Requester {
     },
 }
 
-/// A record as publishers see it. For a workload, the name is `web@Service` or `web@HTTPRoute/www.example.com`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct RecordKey {
-    /// `Service` for three-level names, and `Ingress` for hosts.
-    pub kind: RecordKind,
-    /// The namespace and name of the record.
-    pub name: NamespacedName,
-}
-
 impl RecordId {
     /// Identifies a record object.
     pub fn object(kind: RecordKind, name: NamespacedName) -> Self {
@@ -172,13 +163,13 @@ impl RecordId {
         by_name.then_with(|| (self.qualifier(), self.shape()).cmp(&(other.qualifier(), other.shape())))
     }
 
-    fn qualifier(&self) -> Option<(&'static str, Option<&str>)> {
+    pub(crate) fn qualifier(&self) -> Option<(&'static str, Option<&str>)> {
         let Requester::Workload { kind, host } = &self.requester else { return None };
         Some((kind.as_str(), host.as_deref()))
     }
 
     /// The kind of record object that has names like this record's.
-    fn shape(&self) -> RecordKind {
+    pub(crate) fn shape(&self) -> RecordKind {
         match self.requester {
             Requester::Object(kind) => kind,
             Requester::Workload { host: None, .. } => RecordKind::Service,
@@ -204,17 +195,5 @@ impl fmt::Display for RecordId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.kind_name(), self.name)?;
         self.host().map_or(Ok(()), |host| write!(f, " ({host})"))
-    }
-}
-
-impl From<&RecordId> for RecordKey {
-    fn from(record: &RecordId) -> Self {
-        let NamespacedName { namespace, name } = &record.name;
-        let name = match record.qualifier() {
-            None => name.clone(),
-            Some((kind, None)) => format!("{name}@{kind}").into(),
-            Some((kind, Some(host))) => format!("{name}@{kind}/{host}").into(),
-        };
-        Self { kind: record.shape(), name: NamespacedName { namespace: namespace.clone(), name } }
     }
 }

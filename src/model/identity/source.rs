@@ -3,7 +3,6 @@
 crate::named_enum! {
     /// A source of discovered names.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    #[non_exhaustive]
     pub enum SourceKind {
         /// Services and Ingresses with the label `mcdns.io/publish`.
         Labels = "labels",
@@ -30,7 +29,7 @@ crate::named_enum! {
         /// IngressRoute objects of Traefik.
         Traefik = "traefik",
     }
-    #[doc(hidden)]
+    /// All sources.
     pub const ALL;
     /// Its name in the settings.
     pub const fn as_str;
@@ -38,7 +37,6 @@ crate::named_enum! {
 
 impl SourceKind {
     /// Whether external-dns has this source too, and reads the provider annotations of its objects.
-    #[doc(hidden)]
     pub fn has_provider_annotations(self) -> bool {
         self == Self::Annotations || Self::ROUTES.contains(&self)
     }

@@ -16,7 +16,6 @@ impl Timestamp {
     }
 
     /// Formats it for a message, in whole seconds, such as `2027-01-01T10:02:11Z`.
-    #[doc(hidden)]
     pub fn to_utc(self) -> String {
         jiff::Timestamp::from_second(self.0.div_euclid(1000)).unwrap_or_default().to_string()
     }

@@ -13,7 +13,6 @@ const HASH_DIGITS: usize = 32;
 crate::named_enum! {
     /// The kind of object that users know a discovered workload by.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    #[non_exhaustive]
     pub enum WorkloadKind {
         /// A Service, or its counterpart in another system.
         Service = "Service",
@@ -33,7 +32,8 @@ crate::named_enum! {
         IngressRoute = "IngressRoute",
     }
     /// All kinds.
-    pub const KNOWN;
+    /// All kinds.
+    pub const ALL;
     /// The Kubernetes kind.
     pub const fn as_str;
 }
@@ -48,13 +48,9 @@ pub struct WorkloadRef {
 }
 
 impl WorkloadKind {
-    /// The first five of [`WorkloadKind::KNOWN`]. Earlier versions of the library published this array, so its length
-    /// cannot change.
-    pub const ALL: [Self; 5] = [Self::Service, Self::Ingress, Self::HttpRoute, Self::GrpcRoute, Self::TlsRoute];
-
     /// Parses a Kubernetes kind.
     pub fn parse(text: &str) -> Option<Self> {
-        Self::KNOWN.iter().copied().find(|kind| kind.as_str() == text)
+        Self::ALL.iter().copied().find(|kind| kind.as_str() == text)
     }
 }
 
@@ -76,7 +72,7 @@ impl WorkloadRef {
             endpoint
         };
         let (kind, rest) = text.strip_prefix("mcdns.")?.split_once('.')?;
-        let kind = WorkloadKind::KNOWN.iter().copied().find(|other| other.as_str().eq_ignore_ascii_case(kind))?;
+        let kind = WorkloadKind::ALL.iter().copied().find(|other| other.as_str().eq_ignore_ascii_case(kind))?;
         let (namespace, name) = rest.split_once('.')?;
         Some(Self { kind, name: NamespacedName::new(namespace, name) })
     }

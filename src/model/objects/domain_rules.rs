@@ -54,7 +54,6 @@ impl NamespaceRule {
     }
 
     /// Whether one pattern matches a name that `namespace` claims.
-    #[doc(hidden)]
     pub fn matches(pattern: &str, namespace: &str, name: &OwnerName) -> bool {
         match Self::expand(pattern, namespace) {
             Some((base, true)) => name.is_below(&base),

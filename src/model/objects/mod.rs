@@ -254,7 +254,6 @@ pub struct LoadBalancerItem {
 
 impl LoadBalancerItem {
     /// Returns the fields that are set.
-    #[doc(hidden)]
     pub fn texts(&self) -> impl Iterator<Item = &Arc<str>> {
         self.ip.iter().chain(&self.hostname)
     }

@@ -48,7 +48,6 @@ impl LabelSelector {
     }
 
     /// Returns the selector in the syntax of `kubectl --selector` and of API queries.
-    #[doc(hidden)]
     pub fn to_query(&self) -> String {
         let requirement = |one: &LabelRequirement| {
             let key = &one.key;
@@ -65,7 +64,6 @@ impl LabelSelector {
     }
 
     /// Returns the arguments of `kubectl label` that make an object match.
-    #[doc(hidden)]
     pub fn label_arguments(&self) -> String {
         let argument = |one: &LabelRequirement| match one.operator {
             LabelOperator::In | LabelOperator::Exists => {

@@ -59,7 +59,6 @@ pub struct ClusterTarget {
 
 impl ClusterTarget {
     /// A target that is a single address.
-    #[doc(hidden)]
     pub fn of_address(cluster: &ClusterName, address: IpAddr) -> Self {
         Self { cluster: cluster.clone(), target: Target::Address(address), addresses: [address].into() }
     }
@@ -76,7 +75,6 @@ impl Loopback {
 
 impl Target {
     /// Returns the targets of a load balancer.
-    #[doc(hidden)]
     pub fn all_in(items: &[LoadBalancerItem]) -> Vec<Self> {
         let texts = items.iter().flat_map(LoadBalancerItem::texts).filter(|text| !text.is_empty());
         let mut targets: Vec<_> = texts.filter_map(|text| read(text, Loopback::Allowed).ok()).collect();
@@ -86,7 +84,6 @@ impl Target {
     }
 
     /// Returns its addresses, as far as they are known.
-    #[doc(hidden)]
     pub fn addresses<'a>(&'a self, known: &'a BTreeMap<Arc<str>, HostAddressesFact>) -> &'a [IpAddr] {
         match self {
             Self::Address(address) => std::slice::from_ref(address),

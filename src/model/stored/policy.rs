@@ -78,7 +78,7 @@ impl PolicyAdditions {
         (additions != Self::default()).then_some(additions)
     }
 
-    /// Sets the fields in a policy that was read from the released form.
+    /// Sets the fields in a policy that was read from the first stored form.
     pub(super) fn add_to(&self, policy: &mut Policy) {
         let Self { manual_failback, resume, client_rules, pin } = self;
         policy.failover.failback = if *manual_failback { Failback::Manual } else { Failback::Automatic };

@@ -112,7 +112,6 @@ pub struct ProbeResult {
 /// The flags that accompany a batch of [`ProbeResult`]s. If a probe is in the batch but not in one of these sets, that
 /// flag is cleared for the probe.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ProbeFlags {
     /// The probes that pass again, but still count as failing because they have flapped (failed soon after a recovery).
     pub held_down: BTreeSet<Probe>,

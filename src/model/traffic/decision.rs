@@ -162,7 +162,6 @@ impl<'a> Decider<'a> {
 
 impl DrainEffect {
     /// Whether traffic stays that the drain should move.
-    #[doc(hidden)]
     pub fn is_blocked(self) -> bool {
         matches!(self, Self::LastPool | Self::DestinationUnhealthy)
     }

@@ -246,15 +246,25 @@ impl Policy {
 
     /// Describes the fields, such as weights, that have no effect where only plain DNS records can be published.
     pub fn static_limitation(&self) -> Option<String> {
+        let mut paths = self.selection_paths();
+        paths.extend(self.added_fields().iter().filter(|field| field.varies_by_query()).map(|field| field.path()));
+        (!paths.is_empty()).then(|| plain_records_limitation(&paths.join(", ")))
+    }
+
+    /// The part of [`Policy::static_limitation`] that is about the [selection](Policy::selection).
+    pub fn selection_limitation(&self) -> Option<String> {
+        let paths = self.selection_paths();
+        (!paths.is_empty()).then(|| plain_records_limitation(&paths.join(", ")))
+    }
+
+    fn selection_paths(&self) -> Vec<&'static str> {
         let fields = [
             ("spec.proximity", self.proximity),
             ("spec.weights", self.weights.is_some()),
             ("spec.affinity", self.affinity != Affinity::None),
             ("spec.maxAddresses", self.max_addresses.is_some()),
         ];
-        let mut paths: Vec<&str> = fields.into_iter().filter_map(|(path, is_set)| is_set.then_some(path)).collect();
-        paths.extend(self.added_fields().iter().filter(|field| field.varies_by_query()).map(|field| field.path()));
-        (!paths.is_empty()).then(|| plain_records_limitation(&paths.join(", ")))
+        fields.into_iter().filter_map(|(path, is_set)| is_set.then_some(path)).collect()
     }
 }
 

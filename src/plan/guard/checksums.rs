@@ -25,7 +25,6 @@ pub(super) struct HoldId {
 
 /// The present state of the hold that a checksum belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CurrentHold {
     /// The checksum of everything that the hold has now.
     pub checksum: Arc<str>,

@@ -19,7 +19,7 @@ use crate::{
     lease::{Arbiter, LeaseStore, LinkedSite, SiteView, Swap, ZoneLease, record_name},
 };
 
-/// The leader of one site in a test. This type is internal to mcdns.
+/// The leader of one site in a test.
 pub struct TestSite {
     /// The site's information about all sites, which the next call of `run` or `publish` uses.
     pub view: SiteView,

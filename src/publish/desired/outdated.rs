@@ -186,7 +186,6 @@ impl<'a> Restrictions<'a> {
         published: &Group,
     ) -> Option<RoutedName> {
         let mut next = self.knows_all_targets(name).then(|| name.clone())?;
-        #[allow(deprecated, reason = "publishers receive the released spec")]
         let external = name.policy.iter().flat_map(|policy| &policy.spec.external_targets);
         self.remove_outdated_targets(
             &mut next,

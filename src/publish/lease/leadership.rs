@@ -21,14 +21,12 @@ pub trait Leadership: Send + Sync {
 
     /// Whether a call may repair a change that was made in part. Unlike [`Leadership::holds`], this stays true when the
     /// batch is only interrupted for a failover.
-    #[doc(hidden)]
     fn may_repair(&self) -> bool {
         self.holds()
     }
 
     /// If linked sites may publish to the same provider, the fence that makes each write conditional on this site's
     /// lease there.
-    #[doc(hidden)]
     fn fence(&self) -> Option<&Fence> {
         None
     }

@@ -1,5 +1,4 @@
-//! The publishing lease: a record at the provider that lets only one of several linked sites publish a zone. This
-//! module is internal to mcdns.
+//! The publishing lease: a record at the provider that lets only one of several linked sites publish a zone.
 //!
 //! ```text
 //!   SiteView, tick ─► ZoneLease ── read, take, renew ──────────────────────► LeaseStore

@@ -19,8 +19,6 @@
 //! An ownership record is deleted by its stored value, which a [`Mark`](mcdns_plan::Mark) contains. The value cannot be
 //! recomputed, because encryption gives a different result each time.
 
-#[cfg_attr(clippy, deprecated = "the program uses only the successors")]
-mod compat;
 mod encryption;
 mod naming;
 mod registry;
@@ -32,6 +30,3 @@ pub use naming::{KNOWN_TYPES, Naming, NamingError, ownable_types};
 pub use registry::{MarkPlaces, MarkStep, TxtRegistry};
 pub use settings::OwnershipSettings;
 pub use text::{labels_text, parse_labels};
-
-#[allow(deprecated, reason = "the released path")]
-pub use compat::TxtSettings;

@@ -146,7 +146,6 @@ impl TxtRegistry {
     /// Sets the zones whose delegations are managed; only the first call counts. The ownership records of their NS
     /// records and glue are stored above the zone cut. If a zone is later removed from this list, its ownership records
     /// count as another owner's, so the delegation is not deleted.
-    #[doc(hidden)]
     pub fn delegate(&self, zones: &[OwnerName]) {
         self.delegated.get_or_init(|| zones.to_vec());
     }

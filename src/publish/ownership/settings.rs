@@ -12,7 +12,6 @@ use crate::SettingError;
 /// `ownership` in the section of a provider.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct OwnershipSettings {
     /// `--txt-prefix` of external-dns: ownership records with these prefixes are read too.
     pub prefix: Vec<String>,
@@ -73,13 +72,12 @@ mod tests {
     use mcdns_plan::Group;
 
     use super::*;
-    use crate::ownership::TxtSettings;
 
-    fn registry(settings: &TxtSettings) -> Result<TxtRegistry, String> {
-        settings.registry("prod".parse().expect("a manager"))
+    fn registry(settings: &OwnershipSettings) -> Result<TxtRegistry, String> {
+        settings.to_registry("prod".parse().expect("a manager")).map_err(|error| error.to_string())
     }
 
-    fn txt_name(settings: &TxtSettings) -> String {
+    fn txt_name(settings: &OwnershipSettings) -> String {
         let name = |text| OwnerName::parse(text).expect("a name");
         let set = mcdns_plan::RecordSet::data(mcdns_dns::RecordType::A, 60, [vec![192, 0, 2, 1].into()]);
         let group = Group::new(name("*.www.example.com"), [set]);
@@ -89,20 +87,25 @@ mod tests {
 
     #[test]
     fn a_custom_format_is_written_only_with_write() {
-        let custom =
-            TxtSettings { prefix: "txt.".to_owned(), wildcard_replacement: "any".to_owned(), ..TxtSettings::default() };
-        assert_eq!(txt_name(&TxtSettings::default()), "_owner-a._wildcard.www.example.com");
+        let custom = OwnershipSettings {
+            prefix: vec!["txt.".to_owned()],
+            wildcard_replacement: "any".to_owned(),
+            ..OwnershipSettings::default()
+        };
+        assert_eq!(txt_name(&OwnershipSettings::default()), "_owner-a._wildcard.www.example.com");
         assert_eq!(txt_name(&custom), "_owner-a._wildcard.www.example.com");
-        assert_eq!(txt_name(&TxtSettings { write: true, ..custom }), "txt.a-any.www.example.com");
+        assert_eq!(txt_name(&OwnershipSettings { write: true, ..custom }), "txt.a-any.www.example.com");
     }
 
     #[test]
     fn invalid_settings_name_their_key() {
-        let error_of = |settings: TxtSettings| registry(&settings).map(|_| ()).expect_err("refused");
-        let both = TxtSettings { prefix: "a".to_owned(), suffix: "b".to_owned(), ..TxtSettings::default() };
+        let error_of = |settings: OwnershipSettings| registry(&settings).map(|_| ()).expect_err("refused");
+        let both =
+            OwnershipSettings { prefix: vec!["a".to_owned()], suffix: "b".to_owned(), ..OwnershipSettings::default() };
         assert!(error_of(both).starts_with("suffix: "));
-        assert!(error_of(TxtSettings { encrypt: true, ..TxtSettings::default() }).starts_with("encrypt: "));
-        let missing = TxtSettings { key_file: Some(Path::new("no/such/file").into()), ..TxtSettings::default() };
+        assert!(error_of(OwnershipSettings { encrypt: true, ..OwnershipSettings::default() }).starts_with("encrypt: "));
+        let missing =
+            OwnershipSettings { key_file: Some(Path::new("no/such/file").into()), ..OwnershipSettings::default() };
         assert!(error_of(missing).starts_with("keyFile: no/such/file: "));
     }
 }

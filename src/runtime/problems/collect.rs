@@ -25,7 +25,6 @@ const CREATE_DOMAIN: &str = "create a Domain in the system namespace, or set dom
 impl RuntimeHandle {
     /// Builds the problem list for an API request. With many records, the engine's cached findings are used, unless
     /// `is_exact` is set.
-    #[doc(hidden)]
     pub fn current_problems(&self, state: &State, is_exact: bool) -> ProblemList {
         let is_cheap = state.engine().inspect().record_ids().nth(FEW_RECORDS).is_none();
         self.build_problems(state, (is_exact || is_cheap).then(|| state.engine_findings()))
@@ -42,7 +41,6 @@ impl RuntimeHandle {
 
 impl State {
     /// Builds the list without publishers and accepted warnings.
-    #[doc(hidden)]
     pub fn problems(&self, now: Timestamp) -> ProblemList {
         ProblemList::collect(self, Some(self.engine_findings()), now).finish(self, &[], now)
     }

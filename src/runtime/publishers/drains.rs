@@ -22,10 +22,7 @@ use mcdns_publish::{Leadership, Publishing, lease::Arbiter};
 use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::task::AbortHandle;
 
-use crate::{
-    RuntimeHandle, SourceId, State,
-    internal::{Change, Input, SourceEvent},
-};
+use crate::{Change, Input, RuntimeHandle, SourceEvent, SourceId, State};
 
 /// One waiting task for each checkpoint.
 #[derive(Default)]

@@ -14,11 +14,7 @@ use mcdns_plan::ManagerId;
 use mcdns_publish::{Destination, lease::record_name};
 use tokio::time::{sleep, timeout};
 
-use crate::{
-    RuntimeHandle, SourceId,
-    gaps::Gap,
-    internal::{Setup, SourceEvent, SourceStatus},
-};
+use crate::{RuntimeHandle, Setup, SourceEvent, SourceId, SourceStatus, gaps::Gap};
 
 const SOURCE: SourceId = SourceId("publishing leases");
 /// A provider that does not answer delays the start by at most this time.

@@ -11,10 +11,7 @@ use mcdns_model::{
 use mcdns_publish::{Limitation, RatedLimitation};
 use mcdns_serve::{AccessRule, PolicyStore, ZonePolicy};
 
-use crate::{
-    RuntimeHandle, SourceId, State,
-    internal::{Commit, Input, SourceStatus, Subscriber},
-};
+use crate::{Commit, Input, RuntimeHandle, SourceId, SourceStatus, State, Subscriber};
 
 const SOURCE: SourceId = SourceId("policy outputs");
 

@@ -27,7 +27,6 @@ pub(super) enum AddressWait {
 
 impl State {
     /// Whether the server has read enough for an action.
-    #[doc(hidden)]
     pub fn may(&self, action: Action) -> bool {
         Permissions::of(self.gaps()).allows(action)
     }
@@ -41,7 +40,6 @@ impl State {
     }
 
     /// Whether a gap other than [`Gap::Signing`] keeps the server unready.
-    #[doc(hidden)]
     pub fn is_unready_apart_from_signing(&self) -> bool {
         let others = self.gaps().filter(|gap| !matches!(gap, Gap::Signing { .. }));
         matches!(Permissions::of(others).readiness, Readiness::Unready(_))
@@ -51,7 +49,6 @@ impl State {
     ///
     /// It may not while its settings seem to have lost `dnssec` by accident, because they may have lost sources too,
     /// and the report would then lack their names.
-    #[doc(hidden)]
     pub fn may_report(&self) -> bool {
         !self.gaps().any(|gap| matches!(gap, Gap::Signing { may_report: false, .. }))
     }
@@ -239,7 +236,6 @@ impl State {
     }
 
     /// Whether the server has this gap.
-    #[doc(hidden)]
     pub fn has_gap(&self, gap: &Gap) -> bool {
         self.gaps().any(|other| other == gap)
     }

@@ -18,8 +18,7 @@ use mcdns_state::HistoryLimits;
 
 use super::{AddressWait, ClientInputs, Role, State, withhold_zones};
 use crate::{
-    Overlay,
-    internal::{Change, Commit, OpenState, SourceEvent},
+    Change, Commit, OpenState, Overlay, SourceEvent,
     journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, SITES_NOTE, TRAFFIC_NOTE, saved_site_reports},
     reports::Reports,
     site_rounds,
@@ -188,12 +187,7 @@ impl State {
         (this, commit)
     }
 
-    fn recover_engine(
-        &mut self,
-        recovered: &mut mcdns_state::internal::Recovered,
-        now: Timestamp,
-        commit: &mut Commit,
-    ) {
+    fn recover_engine(&mut self, recovered: &mut mcdns_state::Recovered, now: Timestamp, commit: &mut Commit) {
         if let Some(memory) = read_note(&recovered.notes, MEMORY_NOTE) {
             self.engine.remember(memory);
         }

@@ -26,21 +26,18 @@ impl SitesAndEngine for State {
 
 impl State {
     /// This replica's state of all linked sites.
-    #[doc(hidden)]
     pub fn sites(&self) -> &Sites {
         &self.sites
     }
 
     /// Whether the Site objects have been read since startup. Until then, a report would present saved state as
     /// current.
-    #[doc(hidden)]
     pub fn has_read_links(&self) -> bool {
         self.sites.roster.is_known() && !self.startup.awaits_links
     }
 
     /// For each kind of object in each cluster that has not been read since startup, the report sequence number from
     /// which its data dates. The report writer passes it to [`mcdns_report::Planner::set_list_versions`].
-    #[doc(hidden)]
     pub fn report_dates(&self) -> SortedMap<ListId, u64> {
         self.reports.dates()
     }

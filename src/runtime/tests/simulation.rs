@@ -1,10 +1,8 @@
 //! Drives [`State::process`] with random changes of all sources, policies and drains, and with source failures, leader
 //! changes, handovers and restarts. Some runs have [`views`].
 
-#![allow(deprecated, reason = "the tests cover the released interface too")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic")]
 
-mod compat;
 #[path = "../../engine/tests/generators.rs"]
 mod generators;
 mod linked_sites;
@@ -29,8 +27,8 @@ use mcdns_model::{
 };
 use mcdns_plan::WantedName;
 use mcdns_runtime::{
-    InitialSync, Overlay, Role, SourceId, State,
-    internal::{Change, Commit, Input, OpenState, Setup, SourceEvent, SourceStatus, Subscriber},
+    Change, Commit, InitialSync, Input, OpenState, Overlay, Role, Setup, SourceEvent, SourceId, SourceStatus, State,
+    Subscriber,
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
@@ -308,11 +306,11 @@ impl Simulation {
         let mut rebuilt = Engine::new(Options::default())
             .with_discovery(self.discovery.clone())
             .with_views(&views::settings(self.has_views));
-        rebuilt.preset_cordons(engine.asked_cordons().clone());
+        rebuilt.preset_cordons(engine.facts().asked_cordons().clone());
         let discovers = !self.discovery.sources.is_empty();
         if discovers {
             rebuilt.remember(engine.memory());
-            rebuilt.remember_traffic(engine.traffic_memory());
+            rebuilt.remember_traffic(engine.traffic().memory());
         }
         rebuilt.apply(&objects.collect::<Vec<_>>(), &InventoryReport::default(), discovers.then_some(self.now));
         rebuilt
@@ -338,13 +336,14 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
     let mut trace = Vec::new();
     for &event in events.iter().chain(&[Event::Readable(true)]) {
         let (before, steered) = (simulation.served(), simulation.in_each_view(steering));
-        let union = digest(simulation.state.engine().snapshot());
+        let union = digest(simulation.state.engine().default_view().snapshot());
         simulation.apply(event);
         views::assert_separate(&simulation.state, &simulation.store);
         let (after, lost) = (simulation.served(), simulation.backlog.is_some());
         assert!(after.0 >= before.0, "the serial went back after {event:?}");
         // With views, a change in the union of all addresses raises the serial even if no view has changed.
-        let has_changed = after.1 != before.1 || has_views && union != digest(simulation.state.engine().snapshot());
+        let has_changed =
+            after.1 != before.1 || has_views && union != digest(simulation.state.engine().default_view().snapshot());
         assert!(replicated || (after.0 != before.0) == has_changed, "the serial must follow the content");
         // Time ends grace periods and advances drains, whether or not the source is readable.
         let is_local = matches!(event, Event::Cordon(..) | Event::Drain(..))
@@ -369,7 +368,7 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
     if has_views {
         return trace;
     }
-    assert_eq!(digest(&mirrors.patched), digest(rebuilt.snapshot()));
+    assert_eq!(digest(&mirrors.patched), digest(rebuilt.default_view().snapshot()));
     // A regional or availability zone name without addresses can change its owner while its fallback CNAME stays the
     // same. Publishers are not notified of that, so ignore the owner of such names.
     let comparable = |mut names: BTreeMap<OwnerName, WantedName>| {
@@ -458,11 +457,16 @@ fn a_new_replica_serves_no_snapshot_without_the_held_names() {
     };
     let setup = Setup { options: Some(Options::default()), events: vec![event(Vec::new(), false)], ..Setup::default() };
     let (mut state, _) = State::from_setup(setup, Arc::default(), START);
-    assert!(state.process(Input::SharedHolds(leader.shared_holds().for_server(false)), START).updates.is_empty());
+    assert!(
+        state.process(Input::SharedHolds(leader.inspect().shared_holds().for_server(false)), START).updates.is_empty()
+    );
     let commit =
         state.process(Input::Source(event(vec![Change::Objects(rest, Some(InventoryReport::default()))], true)), START);
-    assert_eq!((commit.updates.len(), digest(state.engine().snapshot())), (1, digest(leader.snapshot())));
-    assert_eq!(state.status(START).holds, leader.holds());
+    assert_eq!(
+        (commit.updates.len(), digest(state.engine().default_view().snapshot())),
+        (1, digest(leader.default_view().snapshot()))
+    );
+    assert_eq!(state.status(START).holds, leader.guard().holds());
 }
 
 fn config(cases: u32, max_shrink_iters: u32) -> ProptestConfig {

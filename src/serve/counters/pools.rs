@@ -25,7 +25,6 @@ const MAX_PROBES: usize = 32;
 
 /// Steered answers since the start. An answer with the addresses of several pools counts for each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PoolTotals {
     /// By cluster, external target or set identifier; at most 256.
     pub by_pool: BTreeMap<ClusterName, u64>,

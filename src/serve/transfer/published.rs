@@ -39,7 +39,6 @@ impl PublishedZones {
     }
 
     /// Like [`PublishedZones::publish`], with the zone of each view in order.
-    #[doc(hidden)]
     pub fn publish_views(&self, apex: &OwnerName, views: &[Arc<AuthoritativeZone>]) {
         self.write(|zones| _ = zones.insert(apex.clone(), views.to_vec()));
     }
@@ -51,7 +50,6 @@ impl PublishedZones {
 
     /// Sets the default for zones that were neither held back nor published. If `holds` is true, they cannot be
     /// transferred yet; otherwise transfers use the generation that answers queries.
-    #[doc(hidden)]
     pub fn hold_others(&self, holds: bool) {
         self.holds_others.store(holds, Ordering::SeqCst);
     }

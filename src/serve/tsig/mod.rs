@@ -104,7 +104,6 @@ impl Key {
     }
 
     /// The secret, for a publisher that signs its own messages.
-    #[doc(hidden)]
     pub fn secret(&self) -> &[u8] {
         &self.secret
     }

@@ -6,7 +6,6 @@ use mcdns_model::{Observation, check::Diagnostic};
 
 /// The changed objects and the current findings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FileBatch {
     /// The changed objects, sorted by key. The first batch has all objects, and deletions for objects that were saved
     /// before the restart and no longer exist.

@@ -55,14 +55,10 @@ impl Drop for Follower {
 }
 
 impl Follower {
-    pub(crate) fn start<T: Send + 'static>(
-        directory: Directory,
-        sender: Sender<T>,
-        message: fn(FileBatch) -> T,
-    ) -> io::Result<Self> {
+    pub(crate) fn start(directory: Directory, sender: Sender<FileBatch>) -> io::Result<Self> {
         let (stop, notifications) = mpsc::channel();
         let mut watch_loop = WatchLoop::new(directory, &stop);
-        Self::spawn("directory", stop, move || watch_loop.run(&notifications, &sender, message))
+        Self::spawn("directory", stop, move || watch_loop.run(&notifications, &sender))
     }
 
     /// Runs `work` on a thread of its own; it must end at [`WatchMessage::Stop`], which is sent through `stop`.
@@ -115,12 +111,12 @@ impl WatchLoop {
         watch_loop
     }
 
-    fn run<T>(&mut self, notifications: &Receiver<WatchMessage>, sender: &Sender<T>, message: fn(FileBatch) -> T) {
+    fn run(&mut self, notifications: &Receiver<WatchMessage>, sender: &Sender<FileBatch>) {
         loop {
             let now = Instant::now();
             self.run_due_scans(now);
             if let Some(batch) = self.directory.next_batch()
-                && sender.blocking_send(message(batch)).is_err()
+                && sender.blocking_send(batch).is_err()
             {
                 return;
             }

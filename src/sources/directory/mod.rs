@@ -36,9 +36,6 @@ mod watches;
 #[cfg(test)]
 mod tests;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::files::{Batch, unused_hosts_file};
-
 pub(crate) use batch::FileBatch;
 pub use follow::Follower;
 pub(crate) use pending::{PathState, Pending};
@@ -248,7 +245,7 @@ impl Directory {
     /// Follows the directory on a thread of its own until the [`Follower`] or the receiver is dropped. If nothing has
     /// been scanned yet, the first batch is sent as soon as the directory can be read.
     pub fn follow(self, sender: tokio::sync::mpsc::Sender<FileBatch>) -> io::Result<Follower> {
-        Follower::start(self, sender, std::convert::identity)
+        Follower::start(self, sender)
     }
 
     /// Returns all objects on the first call and the changes afterwards; `None` if nothing has changed.
@@ -280,7 +277,7 @@ impl Directory {
     }
 
     /// Returns the findings of the latest batch, sorted.
-    pub(crate) fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self) -> Vec<Diagnostic> {
         let mut findings = self.table.findings();
         findings.extend_from_slice(self.inventories.findings());
         if let Some(reason) = &self.lost {

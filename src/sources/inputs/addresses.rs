@@ -9,17 +9,15 @@ use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_model::check::Diagnostic;
 use mcdns_runtime::{
-    SourceId, State, error_chain,
-    internal::{Change, Commit, Source, SourceEvent, SourceStatus, Subscriber},
-    receive,
+    Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber, error_chain, receive,
 };
 use tokio::sync::{mpsc, watch};
 
 use super::{OpenError, QUEUE, context};
 use crate::{
+    RecoveredObjects,
     directory::{FileBatch, Follower},
     hosts::HostsFile,
-    internal::RecoveredObjects,
     resolver::{Resolver, Results, WantedLanes},
 };
 
@@ -103,7 +101,6 @@ impl ResolverSource {
     }
 
     /// The event that makes a starting server wait for the first look-ups.
-    #[doc(hidden)]
     pub fn first_event(&self) -> SourceEvent {
         let changes = self.has_resolver.then(|| Change::Unanswered(Vec::new()));
         SourceEvent::new(RESOLVER, Vec::from_iter(changes), None)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_model::{Object, Resource, discovery::ServiceType};
-use mcdns_runtime::internal::{Change, Source, SourceEvent};
+use mcdns_runtime::{Change, Source, SourceEvent};
 
 use super::KubernetesSource;
 use crate::kubernetes::{Handle, contexts::Contexts};

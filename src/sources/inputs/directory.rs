@@ -5,17 +5,13 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_model::{check::Diagnostic, collections::SortedMap};
-use mcdns_runtime::{
-    SourceId, error_chain,
-    internal::{Change, Gap, Source, SourceEvent, SourceStatus},
-    receive,
-};
+use mcdns_runtime::{Change, Gap, Source, SourceEvent, SourceId, SourceStatus, error_chain, receive};
 use tokio::sync::mpsc;
 
 use super::{OpenError, QUEUE, context};
 use crate::{
+    RecoveredObjects,
     directory::{Directory, FileBatch, Follower, Options},
-    internal::RecoveredObjects,
 };
 
 /// Follows a federation directory.
@@ -45,7 +41,6 @@ impl DirectorySource {
 
     /// Reads and watches a directory of symlinks to the user's files, for `mcdns try`. `names` has the name that
     /// findings show for each path in it.
-    #[doc(hidden)]
     pub fn launch_with_names(
         path: &Path,
         names: SortedMap<String, Arc<str>>,

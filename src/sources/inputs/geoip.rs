@@ -16,10 +16,7 @@ use maxminddb::{Reader, WithinOptions};
 use mcdns_answer::clients::{ClientOptions, GeoTable, GeoTableBuilder};
 use mcdns_config::Settings;
 use mcdns_model::check::{Diagnostic, Reason};
-use mcdns_runtime::{
-    SourceId,
-    internal::{Change, Source, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use self::record::{Place, Record};

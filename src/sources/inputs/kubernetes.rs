@@ -18,16 +18,14 @@ use mcdns_model::{
     zone_serial::PublishedSerial,
 };
 use mcdns_runtime::{
-    InitialSync, SourceId, changed,
-    internal::{Change, Gap, Source, SourceEvent, SourceStatus, Subscriber},
-    receive,
+    Change, Gap, InitialSync, Source, SourceEvent, SourceId, SourceStatus, Subscriber, changed, receive,
 };
 use mcdns_sites::{SiteEvent, operations::Event};
 use tokio::sync::{mpsc, watch};
 
 use super::QUEUE;
 use crate::{
-    internal::RecoveredObjects,
+    RecoveredObjects,
     kubernetes::{
         CONTEXT_ADVICE, Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Removals, Report,
         contexts::Contexts,
@@ -138,7 +136,6 @@ impl KubernetesSource {
     }
 
     /// Adds the events about linked sites to this source. `first` is the event that `launch` returned.
-    #[doc(hidden)]
     pub fn add_sites(&mut self, mut sites: SiteReader, first: &mut SourceEvent) {
         for change in &first.changes {
             if let Change::Report(saved) = change {
@@ -154,7 +151,6 @@ impl KubernetesSource {
     }
 
     /// Returns the subscriber that frees the objects of removed members. Without it, they stay until the member returns.
-    #[doc(hidden)]
     pub fn removal_subscriber(&self) -> Box<dyn Subscriber> {
         Box::new(self.removals.clone())
     }

@@ -1,4 +1,4 @@
-//! Implementations of [`mcdns_runtime::internal::Source`]. Each `launch` returns the source with its first event.
+//! Implementations of [`mcdns_runtime::Source`]. Each `launch` returns the source with its first event.
 //!
 //! To read another system:
 //!
@@ -17,9 +17,6 @@ mod skydns;
 mod static_records;
 mod webhook;
 mod zones;
-
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::inputs::{RecoveredObjects, read_geoip};
 
 use std::error::Error;
 

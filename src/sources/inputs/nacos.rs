@@ -10,11 +10,7 @@ use mcdns_model::{
     collections::CollectBTree as _,
     report::{ListId, ListState, Lists},
 };
-use mcdns_runtime::{
-    InitialSync, SourceId,
-    internal::{Change, Gap, Source, SourceEvent, SourceStatus},
-    receive,
-};
+use mcdns_runtime::{Change, Gap, InitialSync, Source, SourceEvent, SourceId, SourceStatus, receive};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -22,7 +18,7 @@ use tokio::{
 
 use super::QUEUE;
 use crate::{
-    internal::RecoveredObjects,
+    RecoveredObjects,
     nacos::{Follower, Report},
 };
 

@@ -8,11 +8,7 @@ use mcdns_config::SkyDnsSettings;
 use mcdns_dns::Serial;
 use mcdns_engine::HoldSummary;
 use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason};
-use mcdns_runtime::{
-    SourceId, changed,
-    internal::{Change, Source, SourceEvent, SourceStatus},
-    now,
-};
+use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, changed, now};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use tokio::sync::watch;
 

@@ -18,10 +18,7 @@ use mcdns_model::{
     check::Diagnostic,
     collections::{CollectBTree as _, SortedMap},
 };
-use mcdns_runtime::{
-    SourceId,
-    internal::{Change, Gap, OpenState, Source, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Gap, OpenState, Source, SourceEvent, SourceId, SourceStatus};
 
 use super::{OpenError, hosts_file};
 use crate::master_file::{
@@ -56,7 +53,6 @@ impl StaticRecords {
 
     /// Fails if mcdns is configured to sign a zone whose master file is already signed, unless an unsigned copy can be
     /// served instead.
-    #[doc(hidden)]
     pub fn ensure_signable(&self) -> Result<(), OpenError> {
         self.files
             .zones

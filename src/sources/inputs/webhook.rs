@@ -17,11 +17,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointEntry, EndpointFamily, Object, ObjectKey, Observation, Resource, ResourceKind, check::Finding,
 };
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, changed,
-    internal::{Change, Source, SourceEvent, SourceStatus},
-    receive,
-};
+use mcdns_runtime::{Change, RuntimeHandle, Source, SourceEvent, SourceId, SourceStatus, changed, receive};
 use serde_json::Value;
 use tokio::{
     net::TcpListener,

@@ -13,10 +13,7 @@ use mcdns_model::{
     check::{Diagnostic, FindingCode},
     collections::SortedMap,
 };
-use mcdns_runtime::{
-    Note, SourceId, error_chain, faults,
-    internal::{Change, OpenState, Source, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Note, OpenState, Source, SourceEvent, SourceId, SourceStatus, error_chain, faults};
 
 use super::{OpenError, context};
 use crate::master_file::{

@@ -15,7 +15,6 @@ use super::{Progress, aggregator::Removal};
 
 /// The changes since the last batch.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct KubernetesBatch {
     /// The changes, sorted by key. The first batch has all objects, and the deletions of recovered objects. A
     /// TrafficPolicy that was edited several times has one change for each generation, oldest first.

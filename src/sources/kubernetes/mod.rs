@@ -52,9 +52,6 @@ mod watch;
 mod wire;
 mod written_state;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::kubernetes::{Batch, add_inventories, member_objects};
-
 use std::{
     collections::BTreeSet,
     fmt,
@@ -78,7 +75,6 @@ use tokio::{
 pub(crate) use aggregator::Removals;
 pub(crate) use batch::KubernetesBatch;
 pub use client::{ClientError, client_of, host_client};
-#[doc(hidden)]
 pub use command_client::command_client;
 use contexts::Contexts;
 pub(crate) use member_spec::CONTEXT_ADVICE;
@@ -258,7 +254,6 @@ impl Kubernetes {
     }
 
     /// Presents the tokens in these files to the members that have no credential of their own.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_token_files(self, token_files: Vec<TokenFile>) -> Self {
         Self { token_files, ..self }
@@ -336,7 +331,6 @@ impl Handle {
 
     /// Reports that the check of a cluster has turned from passing to failing. If mcdns decides its readiness, its API
     /// server is probed at once, and one failure suffices.
-    #[doc(hidden)]
     pub fn note_failed_check(&self, cluster: ClusterName) {
         let inbox = self.inbox.clone();
         tokio::spawn(async move { inbox.message(aggregator::Message::CheckFailed(cluster)).await });

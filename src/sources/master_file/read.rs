@@ -31,7 +31,6 @@ pub fn read(path: &Path, apex: Option<&OwnerName>) -> Reading {
 }
 
 /// Like [`read`], for a server that signs the zones in `signing` online.
-#[doc(hidden)]
 pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Reading {
     let file: Arc<str> = path.display().to_string().into();
     let versions = vec![(path.to_owned(), file_version(path))];

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use mcdns_api::internal::LastValid;
+use mcdns_api::policy::LastValid;
 use mcdns_model::{
     Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored, Scope,
     check::{Diagnostic, Reason, Retained, Severity, shorten},
@@ -22,7 +22,7 @@ use super::{
     traffic::status,
     ttl, views, wire,
 };
-use crate::internal::RecoveredObjects;
+use crate::RecoveredObjects;
 
 /// Appended to the help text for an invalid TrafficPolicy or Drain whose status has no earlier valid spec.
 const NO_VALID_VERSION: &str = "until then, a server that has read no valid version ignores this object";

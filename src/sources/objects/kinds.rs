@@ -184,12 +184,7 @@ pub static RESOURCES: &[ResourceType] = &[
 /// A row of [`RESOURCES`]: how to find and read the objects of one Kubernetes kind.
 #[derive(Debug)]
 pub struct ResourceType {
-    /// `resource_kind` as the type of the stable API; see [`ResourceType::kind_name`] for the Kubernetes name.
-    #[cfg_attr(clippy, deprecated = "the program uses `resource_kind`")]
-    #[allow(deprecated, reason = "a released field")]
-    pub kind: crate::compat::Kind,
-    /// The kind of the resources that its parser returns. Not a stable API.
-    #[doc(hidden)]
+    /// The kind of the resources that its parser returns.
     pub resource_kind: ResourceKind,
     /// Supported values of `apiVersion`, preferred one first. Never empty.
     pub api_versions: &'static [&'static str],
@@ -264,7 +259,6 @@ pub(super) enum Listing {
 }
 
 /// Returns the row of an optional, read-only host resource.
-#[allow(deprecated, reason = "sets a released field")]
 const fn row(
     kind: ResourceKind,
     plural: &'static str,
@@ -273,7 +267,6 @@ const fn row(
     shape: Shape,
 ) -> ResourceType {
     ResourceType {
-        kind: crate::compat::released_kind(kind),
         resource_kind: kind,
         api_versions,
         plural,

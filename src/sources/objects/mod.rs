@@ -40,10 +40,6 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::objects::{Content, read, read_listed, read_with_diagnostics, validate_drain};
-
-#[doc(hidden)]
 pub use discovery::route_resources;
 pub(crate) use discovery::secret_text;
 pub use discovery::{DiscoveryResource, discovery_resources};

@@ -14,7 +14,6 @@ const ARGO_CD: &str = "argocd";
 
 /// RBAC permissions: the resources, by API group, on which sources need `get`, `list` and `watch`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Rights {
     /// The permissions in the host cluster.
     pub host: BTreeMap<&'static str, BTreeSet<&'static str>>,

@@ -34,9 +34,6 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// The former name of [`Freshness`], kept for compatibility.
-pub use self::Freshness as Standing;
-
 /// Capacity of the channel for release requests.
 const RELEASE_QUEUE: usize = 4;
 

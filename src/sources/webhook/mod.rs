@@ -38,9 +38,6 @@ mod wire;
 #[cfg(test)]
 mod tests;
 
-#[allow(deprecated, reason = "the released paths")]
-pub use crate::compat::webhook::{FAMILY, Keeper, Names, name_of, serve};
-
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, PoisonError},

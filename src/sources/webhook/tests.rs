@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
-use mcdns_model::{ForeignRrset, NamespacedName};
+use mcdns_model::{EndpointEntry, EndpointFamily, EndpointId, ForeignRrset, NamespacedName};
 use rstest::rstest;
 use serde_json::{Value, json};
 use tokio::{
@@ -13,27 +13,27 @@ use tokio::{
 };
 
 use super::{
-    FAMILY, KeepError, Keeper, MAX_BODY, MAX_NAMES, Names, Options, Report,
+    KeepError, MAX_BODY, MAX_NAMES, Options, RecordStore, Report, StoredNames,
     limits::MAX_ENDPOINTS,
-    name_of, object_name, serve,
+    object_name, owner_of, run,
     wire::{Changes, MEDIA_TYPE},
 };
 
 #[derive(Default)]
 struct InMemory {
-    names: Mutex<Names>,
+    names: Mutex<StoredNames>,
     failure: Mutex<Option<KeepError>>,
 }
 
-impl Keeper for InMemory {
-    fn names(&self) -> Result<Names, KeepError> {
+impl RecordStore for InMemory {
+    fn names(&self) -> Result<StoredNames, KeepError> {
         match self.failure.lock().expect("a lock").clone() {
             Some(unread @ KeepError::NotHere(_)) => Err(unread),
             _ => Ok(self.names.lock().expect("a lock").clone()),
         }
     }
 
-    fn keep(&self, changed: Names) -> BoxFuture<'_, Result<(), KeepError>> {
+    fn write(&self, changed: StoredNames) -> BoxFuture<'_, Result<(), KeepError>> {
         Box::pin(async move {
             if let Some(failure) = self.failure.lock().expect("a lock").clone() {
                 return Err(failure);
@@ -62,7 +62,7 @@ impl Fixture {
         let address = listener.local_addr().expect("an address");
         let (store, report) = (Arc::new(InMemory::default()), Report::default());
         let options = Options { zones: vec![name("example.net"), name("example.org")], may_empty };
-        tokio::spawn(serve(listener, options, store.clone(), report.clone()));
+        tokio::spawn(run(listener, options, store.clone(), report.clone()));
         Self { address, store, report }
     }
 
@@ -513,13 +513,19 @@ fn object_names_are_valid_and_map_back_to_the_owner() {
         assert!(object.len() <= 253 && seen.insert(object.clone()), "{object}");
         let fits = |octet: u8| octet.is_ascii_lowercase() || octet.is_ascii_digit() || octet == b'-';
         assert!(object.bytes().all(fits), "{object}");
-        let rrset = ForeignRrset { owner: text.to_owned(), ..ForeignRrset::default() };
-        let key = NamespacedName::new("system", &object);
-        assert_eq!(name_of(&key, std::slice::from_ref(&rrset), "system"), Some(owner.clone()));
-        assert_eq!(name_of(&key, &[rrset], "elsewhere"), None);
-        let key = NamespacedName::new("", &format!("{text}@{FAMILY}"));
-        assert_eq!(name_of(&key, &[], "system"), Some(owner));
+        let key = id("system", &object, EndpointFamily::KubeFed);
+        assert_eq!(owner_of(&key, &entries(text), "system"), Some(owner.clone()));
+        assert_eq!(owner_of(&key, &entries(text), "elsewhere"), None);
+        assert_eq!(owner_of(&id("", text, EndpointFamily::Webhook), &[], "system"), Some(owner));
     }
-    let foreign = ForeignRrset { owner: "www.example.net".to_owned(), ..ForeignRrset::default() };
-    assert_eq!(name_of(&NamespacedName::new("system", "webhook-mine"), &[foreign], "system"), None);
+    let foreign = id("system", "webhook-mine", EndpointFamily::KubeFed);
+    assert_eq!(owner_of(&foreign, &entries("www.example.net"), "system"), None);
+}
+
+fn id(namespace: &str, name: &str, family: EndpointFamily) -> EndpointId {
+    EndpointId { name: NamespacedName::new(namespace, name), family }
+}
+
+fn entries(owner: &str) -> [EndpointEntry; 1] {
+    [ForeignRrset { owner: owner.to_owned(), ..ForeignRrset::default() }.into()]
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_model::{HostAddressesFact, ObjectKey, Observation, Resource, Timestamp};
-use mcdns_state::{Change, HistoryLimits, StateDirectory, StateWarning, internal::Recovered};
+use mcdns_state::{Change, HistoryLimits, Recovered, StateDirectory, StateWarning};
 use proptest::{
     prelude::*,
     sample::Index,

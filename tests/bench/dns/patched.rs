@@ -85,7 +85,7 @@ pub(crate) fn serve(file: &Path, address: SocketAddr, rate: u32) -> anyhow::Resu
     let nothing_included = &mut |_: &str, _: &Arc<str>| Err("nothing is included here".to_owned());
     let (records, _) = master::read(&text, &name, &apex, nothing_included);
     drop(text);
-    let contents = zone::assemble(&apex, records).0.context("the file gives no zone")?;
+    let contents = assembly::assemble(&apex, records).0.context("the file gives no zone")?;
     let store = Arc::new(SnapshotStore::new(Snapshot::default().with_zone(&contents)?));
     let _server = Server::bind(&[Listener::plain(address)], 1, &store, &PolicyStore::default())?;
     if rate == 0 {

@@ -13,7 +13,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
     health::{ClusterPhase, describe_reason},
 };
-use mcdns_runtime::internal::{Problem, ProblemList};
+use mcdns_runtime::{Problem, ProblemList};
 
 use super::{Observed, Recorder, Subject};
 use crate::{

@@ -10,10 +10,7 @@ mod pins;
 mod workloads;
 
 use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
-use mcdns_runtime::{
-    State,
-    internal::{Commit, TOGETHER_MILLIS},
-};
+use mcdns_runtime::{Commit, State, TOGETHER_MILLIS};
 
 use super::{
     Timeline,

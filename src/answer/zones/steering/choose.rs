@@ -115,7 +115,6 @@ impl Default for Chooser {
 
 impl Chooser {
     /// Begins a query that may have a client subnet, given its source address.
-    #[doc(hidden)]
     #[inline]
     pub fn start_query(&mut self, source: IpAddr) {
         self.scope = 0;
@@ -123,7 +122,6 @@ impl Chooser {
     }
 
     /// Returns the address that was passed to [`Chooser::start_query`].
-    #[doc(hidden)]
     #[inline]
     pub fn source(&self) -> IpAddr {
         self.source
@@ -136,7 +134,6 @@ impl Chooser {
     }
 
     /// Whether the last client rule that was chosen has no pool, but may have one in a cluster that has not been read.
-    #[doc(hidden)]
     pub fn lacks_unread_pools(&self) -> bool {
         self.lacks_unread_pools
     }

@@ -30,7 +30,6 @@ impl Steered<'_> {
 
     /// Whether a client rule may deny this type to some clients while others get it. Resolvers may cache a denial for
     /// all their clients, whatever its scope (RFC 7871 section 7.4), so such a denial must have a TTL of 0.
-    #[doc(hidden)]
     pub fn denies_by_client(self, record_type: RecordType) -> bool {
         self.0.and_then(EncodedName::by_rule).is_some_and(|by_rule| by_rule.may_have(record_type))
     }

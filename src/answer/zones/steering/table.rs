@@ -73,7 +73,6 @@ impl SteeringTable {
     }
 
     /// Like [`SteeringTable::get`], with the answers for each client rule.
-    #[doc(hidden)]
     pub fn answers(&self, name: &OwnerName) -> Option<NameAnswers> {
         let encoded = self.node(name)?.answers.as_ref()?;
         let by_rule = encoded.by_rule().map(|by_rule| Arc::clone(&by_rule.source));
@@ -93,7 +92,6 @@ impl SteeringTable {
     }
 
     /// Like [`SteeringTable::set`] for many names. Those that share their answers also share the encoded form.
-    #[doc(hidden)]
     pub fn set_all(&mut self, changes: Vec<(OwnerName, Option<NameAnswers>)>) {
         let mut encoded: HashMap<Allocations, EncodedName, foldhash::fast::RandomState> = HashMap::default();
         for (name, answers) in changes {

@@ -26,10 +26,7 @@ use mcdns_model::{
     site::SiteName,
 };
 use mcdns_publish::Leadership;
-use mcdns_runtime::{
-    RuntimeHandle, SourceId, State,
-    internal::{Change, Input, SourceEvent, SourceStatus},
-};
+use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, SourceStatus, State};
 use mcdns_sites::{SiteEvent, tiers};
 use tokio::time::{Instant, sleep};
 

@@ -9,7 +9,7 @@ use mcdns_model::{
     health::ProbeOutcome,
 };
 use mcdns_sources::{
-    internal::Contexts,
+    Contexts,
     kubernetes::{ClusterReport, Handle, KindReport, Report},
     objects::route_resources,
 };

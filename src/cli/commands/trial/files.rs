@@ -10,9 +10,11 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use mcdns_dns::OwnerName;
-use mcdns_model::discovery::SourceKind;
-use mcdns_model::{collections::SortedMap, discovery::SYSTEM_NAMESPACE};
-use mcdns_runtime::internal::SourceEvent;
+use mcdns_model::{
+    collections::SortedMap,
+    discovery::{SYSTEM_NAMESPACE, SourceKind},
+};
+use mcdns_runtime::SourceEvent;
 use mcdns_sources::inputs::DirectorySource;
 use serde_json::json;
 use tempfile::TempDir;

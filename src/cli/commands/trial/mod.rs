@@ -14,10 +14,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use mcdns_dns::OwnerName;
 use mcdns_model::collections::CollectBTree as _;
-use mcdns_runtime::internal::SourceEvent;
+use mcdns_runtime::SourceEvent;
 use mcdns_sources::{
+    ContextSource, Contexts,
     inputs::{ClientSource, StaticRecords},
-    internal::{ContextSource, Contexts},
     kubernetes::Handle,
 };
 

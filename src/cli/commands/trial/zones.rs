@@ -6,8 +6,8 @@ use anyhow::Result;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Options};
 use mcdns_model::collections::{CollectBTree as _, StableSort as _};
-use mcdns_runtime::internal::{Change, SourceEvent};
-use mcdns_sources::internal::Contexts;
+use mcdns_runtime::{Change, SourceEvent};
+use mcdns_sources::Contexts;
 
 use super::context_flags;
 use crate::{

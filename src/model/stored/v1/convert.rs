@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The label of a cluster that a Remedy of Karmada takes traffic away from.
-pub const TRAFFIC_CONTROL_LABEL: &str = "mcdns.io/traffic-control";
+pub(crate) const TRAFFIC_CONTROL_LABEL: &str = "mcdns.io/traffic-control";
 
 /// The label with `NAMESPACE/NAME` of a cluster's Argo CD Secret.
 const SECRET_LABEL: &str = "mcdns.io/inventory-secret";

@@ -24,8 +24,7 @@ const ENVELOPE: &str = "mcdns extension";
 
 /// The contents of an envelope.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum Extension {
+pub(crate) enum Extension {
     /// For `ExtensionKind::TrafficPolicy`.
     TrafficPolicy(Arc<TrafficPolicy>),
     /// For `ExtensionKind::PolicyStatus`.
@@ -65,20 +64,19 @@ pub enum Extension {
     Nacos(Arc<NacosFact>),
     /// For an `ExtensionKind::ImportedSlice` that has the cluster IP of a Service instead of its Pods.
     ClusterIpSlice(Arc<ImportedSlice>),
-    /// For the kinds of Istio, OpenShift and Traefik. Its contents are not part of the stable interface.
-    #[doc(hidden)]
+    /// For the kinds of Istio, OpenShift and Traefik.
     Router(Arc<RouterObject>),
 }
 
 impl Extension {
     /// Wraps the extension in its envelope.
-    pub fn to_fact(&self) -> Fact {
+    pub(crate) fn to_fact(&self) -> Fact {
         let targets = serde_json::to_string(self).into_iter().collect();
         Fact::ForeignRrsets(vec![ForeignRrset { record_type: ENVELOPE.to_owned(), targets, ..ForeignRrset::default() }])
     }
 
     /// Opens an envelope. Returns `None` for any other fact, and for contents that this release does not know.
-    pub fn from_fact(fact: &Fact) -> Option<Self> {
+    pub(crate) fn from_fact(fact: &Fact) -> Option<Self> {
         let Fact::ForeignRrsets(entries) = fact else { return None };
         let envelope = entries.first().filter(|entry| entry.record_type == ENVELOPE)?;
         serde_json::from_str(envelope.targets.first()?).ok()

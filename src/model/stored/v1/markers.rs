@@ -1,6 +1,6 @@
 //! Stores the routing properties of DNSEndpoint entries, such as weights, in a list of [`ForeignRrset`]s.
 //!
-//! That type has no field for them, and must stay compatible with earlier versions. So an entry with routing properties
+//! That type has no field for them, and its stored form cannot change. So an entry with routing properties
 //! is followed by a *marker*: a pseudo-entry that contains the properties.
 
 use std::iter;
@@ -28,7 +28,7 @@ impl Routing {
 }
 
 /// Converts entries to the contents of [`Fact::ForeignRrsets`](super::Fact::ForeignRrsets).
-pub fn pack_endpoints(entries: impl IntoIterator<Item = (ForeignRrset, Routing)>) -> Vec<ForeignRrset> {
+pub(crate) fn pack_endpoints(entries: impl IntoIterator<Item = (ForeignRrset, Routing)>) -> Vec<ForeignRrset> {
     let pack = |(rrset, routing): (ForeignRrset, Routing)| {
         // Every TTL below 1 means "unset", so this changes nothing.
         let ttl = rrset.ttl.max(MARKER_TTL + 1);
@@ -38,7 +38,7 @@ pub fn pack_endpoints(entries: impl IntoIterator<Item = (ForeignRrset, Routing)>
 }
 
 /// The inverse of [`pack_endpoints`]. Read the contents of a `Fact::ForeignRrsets` only through this function.
-pub fn unpack_endpoints(packed: &[ForeignRrset]) -> impl Iterator<Item = (&ForeignRrset, Routing)> {
+pub(crate) fn unpack_endpoints(packed: &[ForeignRrset]) -> impl Iterator<Item = (&ForeignRrset, Routing)> {
     let mut entries = packed.iter().peekable();
     iter::from_fn(move || {
         let rrset = entries.next()?;

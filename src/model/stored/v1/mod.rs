@@ -1,5 +1,4 @@
-//! The types whose JSON is the stored format. They are released too, so none can gain a field, and `compat` re-exports
-//! them.
+//! The types whose JSON is the first stored format. None may change; a newer field goes into `StoredObject`.
 
 mod convert;
 mod envelope;
@@ -8,4 +7,4 @@ mod objects;
 mod policies;
 mod records;
 
-pub use self::{convert::*, envelope::*, markers::*, objects::*, policies::*, records::*};
+pub(crate) use self::{envelope::*, markers::*, objects::*, policies::*, records::*};

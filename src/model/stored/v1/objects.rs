@@ -11,7 +11,7 @@ use crate::{
 
 /// What an object is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// A zone of the federation; `Scope::Host`.
     Domain,
     /// A member as the host knows it (KubeFedCluster); `Scope::Host`.
@@ -49,7 +49,7 @@ pub enum Kind {
 
 /// Identity of an object: equal keys are the same object, whatever file or watch it came from.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct ObjectKey {
+pub(crate) struct ObjectKey {
     /// Where it lives.
     pub scope: Scope,
     /// What it is.
@@ -62,7 +62,7 @@ pub struct ObjectKey {
 
 /// What an object says, by kind. The variant must fit [`ObjectKey::kind`]; [`Fact::fits`] says which do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fact {
+pub(crate) enum Fact {
     /// For [`Kind::Domain`].
     Domain(DomainFact),
     /// For [`Kind::Cluster`].
@@ -91,7 +91,7 @@ pub enum Fact {
 
 /// KubeFedCluster (`core.kubefed.io`), as written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterFact {
+pub(crate) struct ClusterFact {
     /// Condition `Ready`.
     pub ready: Option<Condition>,
     /// Condition `Offline`.
@@ -115,7 +115,7 @@ pub struct ClusterFact {
 
 /// An object with [`RESTORE_LABEL`](crate::RESTORE_LABEL). A source reports this together with the object; the engine does not store it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Restored {
+pub(crate) struct Restored {
     /// The key of the object.
     pub key: ObjectKey,
     /// Its new UID.
@@ -128,7 +128,7 @@ pub struct Restored {
 
 impl ObjectKey {
     /// Splits the name of [`ObjectKey::foreign`] into name and family; the family is none for the original API group.
-    pub fn plain_name(&self) -> (&str, Option<&str>) {
+    pub(crate) fn plain_name(&self) -> (&str, Option<&str>) {
         match self.name.split_once('@') {
             Some((name, family)) if self.kind == Kind::ForeignRrsets => (name, Some(family)),
             _ => (&self.name, None),

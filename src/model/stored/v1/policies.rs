@@ -1,18 +1,19 @@
-//! The spec of a TrafficPolicy. Publishers receive this form too.
+//! The spec of a TrafficPolicy.
 
 use std::{num::NonZeroU16, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
+use super::RecordKey;
 use crate::{
-    RecordId, RecordKey, RecordKind,
+    RecordId, RecordKind,
     traffic::{Affinity, CheckPolicy, ExternalTarget, FailoverPolicy, Policy, Protocol, Tier, Weights},
 };
 
 /// `spec` of a TrafficPolicy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct TrafficPolicy {
+pub(crate) struct TrafficPolicy {
     /// The records that the policy applies to.
     pub target_refs: Vec<TargetRef>,
     /// How addresses are probed.
@@ -35,7 +36,7 @@ pub struct TrafficPolicy {
 
 /// A [`RecordKey`] without its namespace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct TargetRef {
+pub(crate) struct TargetRef {
     /// The kind of record.
     pub kind: RecordKind,
     /// Its name.
@@ -45,7 +46,7 @@ pub struct TargetRef {
 /// `spec.failover`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Failover {
+pub(crate) struct Failover {
     /// In order of preference. Pools in no tier form a last one.
     pub tiers: Vec<Tier>,
     /// Further tiers become active until this share of the pools in the active tiers is healthy.
@@ -56,7 +57,7 @@ pub struct Failover {
 
 /// `spec.healthCheck`, with defaults filled in.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct HealthCheck {
+pub(crate) struct HealthCheck {
     /// The protocol of the probe.
     pub protocol: Protocol,
     /// The port of every address.
@@ -93,8 +94,7 @@ impl TrafficPolicy {
     }
 
     /// Converts everything but its targets.
-    #[doc(hidden)]
-    pub fn without_targets(&self) -> Policy {
+    pub(crate) fn without_targets(&self) -> Policy {
         Policy {
             health_check: self.health_check.as_deref().map(|check| Arc::new(check.into())),
             max_stale: self.max_stale,

@@ -13,20 +13,29 @@ use serde::{Deserialize, Serialize};
 
 use super::TargetRef;
 use crate::{
-    ClusterName, NamespacedName, RecordId, RecordKey, Timestamp, WorkloadKind, WorkloadRef,
+    ClusterName, NamespacedName, RecordId, RecordKind, Timestamp, WorkloadKind, WorkloadRef,
     traffic::{self, AddressVerdict, TierState},
 };
 
+/// A record. For a workload, the name is `web@Service` or `web@HTTPRoute/www.example.com`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct RecordKey {
+    /// `Service` for three-level names, and `Ingress` for hosts.
+    pub kind: RecordKind,
+    /// The namespace and name of the record.
+    pub name: NamespacedName,
+}
+
 /// What the leader publishes in a policy's status for all replicas to act on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PolicyStatus {
+pub(crate) struct PolicyStatus {
     /// One entry for each record that the policy governs.
     pub records: Vec<RecordHealth>,
 }
 
 /// The leader's verdicts and active tiers for one record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordHealth {
+pub(crate) struct RecordHealth {
     /// The record.
     pub target: TargetRef,
     /// Its health according to the leader.
@@ -36,7 +45,7 @@ pub struct RecordHealth {
 /// Everything beside the objects that a decision depends on. Servers with equal views decide alike.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct HealthView {
+pub(crate) struct HealthView {
     /// The verdict of each candidate address; empty without a check.
     pub addresses: BTreeMap<IpAddr, AddressVerdict>,
     /// Tiers that have failed and not recovered, by index. Tracked only with a `failbackDelay`.
@@ -54,6 +63,18 @@ pub(crate) fn split_name(text: &str) -> Option<(&str, WorkloadKind, Option<&str>
     let (name, rest) = text.split_once('@')?;
     let (kind, host) = rest.split_once('/').map_or((rest, None), |(kind, host)| (kind, Some(host)));
     Some((name, WorkloadKind::parse(kind)?, host))
+}
+
+impl From<&RecordId> for RecordKey {
+    fn from(record: &RecordId) -> Self {
+        let NamespacedName { namespace, name } = &record.name;
+        let name = match record.qualifier() {
+            None => name.clone(),
+            Some((kind, None)) => format!("{name}@{kind}").into(),
+            Some((kind, Some(host))) => format!("{name}@{kind}/{host}").into(),
+        };
+        Self { kind: record.shape(), name: NamespacedName { namespace: namespace.clone(), name } }
+    }
 }
 
 impl From<&RecordKey> for RecordId {

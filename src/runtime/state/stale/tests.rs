@@ -5,14 +5,10 @@ use std::sync::Arc;
 use mcdns_engine::Options;
 use mcdns_model::{
     Timestamp,
-    check::{Cause, Diagnostic, FindingCode, Reason},
-    compat,
+    check::{Cause, Diagnostic, Reason},
 };
 
-use crate::{
-    SourceId, State,
-    internal::{Input, Setup, SourceEvent, SourceStatus},
-};
+use crate::{Input, Setup, SourceEvent, SourceId, SourceStatus, State};
 
 const NOW: Timestamp = Timestamp(1_000_000);
 const SOURCE: SourceId = SourceId("test");
@@ -57,19 +53,4 @@ fn staleness_alone_is_no_finding_about_the_input() {
     let state = state_with(SourceStatus::with_findings([Diagnostic::stale("the host is unreachable")]));
     assert_eq!(state.source_diagnostics().count(), 0);
     assert_eq!(state.status(NOW).findings, state_with(SourceStatus::default()).status(NOW).findings);
-}
-
-#[test]
-fn a_released_status_keeps_its_lines_and_findings() {
-    let finding = |message| compat::Diagnostic::from(&Diagnostic::new(FindingCode::ZoneStore, message));
-    let released = crate::SourceStatus {
-        stale: ["first", "both", "last"].map(str::to_owned).into(),
-        findings: vec![finding("only a finding"), finding("both")],
-        ..crate::SourceStatus::default()
-    };
-    let status = SourceStatus::from(released.clone());
-    assert_eq!(crate::SourceStatus::from(status.clone()), released);
-    let state = state_with(status);
-    assert_eq!(state.status(NOW).stale, released.stale);
-    assert_eq!(problems(&state), ["only a finding", "both", "first", "last"]);
 }

@@ -9,7 +9,7 @@ use mcdns_model::{
     },
     traffic::AddressVerdict,
 };
-use mcdns_runtime::internal::Change;
+use mcdns_runtime::Change;
 use mcdns_sites::SiteEvent;
 
 use super::{Federation, OHIO, PARIS, SETTLE, SITES, Step, TOKYO, apex, policy_key, world::domain_key};
@@ -25,7 +25,7 @@ impl Federation {
     }
 
     fn serial(&self) -> Serial {
-        self.state(TOKYO).engine().snapshot().authoritative(&apex()).unwrap().soa().serial
+        self.state(TOKYO).engine().default_view().snapshot().authoritative(&apex()).unwrap().soa().serial
     }
 
     /// Starts a follower that reads its host, and probes nothing. `edit` changes the headers of the other sites.
@@ -82,8 +82,8 @@ fn a_new_replica_has_the_verdicts_of_its_leader_for_a_policy_at_another_site() {
     sites.run(&[Step::Lose(OHIO), Step::Wait(10)]);
     sites.start_follower(|_| {});
     let engine = sites.state(TOKYO).engine();
-    assert!(engine.is_remote_object(&policy_key()));
-    let status = engine.policy_health(&NamespacedName::new("shop", "all")).unwrap();
+    assert!(engine.facts().is_remote_object(&policy_key()));
+    let status = engine.inspect().policy_health(&NamespacedName::new("shop", "all")).unwrap();
     let web = status.records.iter().find(|one| &*one.record.name.name == "web").unwrap();
     let verdicts = [OHIO, PARIS].map(|site| web.view.verdict(sites.world.address(site).into()));
     assert_eq!(verdicts, [AddressVerdict::Failing, AddressVerdict::Passing]);

@@ -1,7 +1,7 @@
 //! Tests the deletion of a CRD at some of the linked sites.
 
 use mcdns_model::ResourceKind;
-use mcdns_runtime::internal::Input;
+use mcdns_runtime::Input;
 
 use super::{AGENT, Federation, SETTLE, SITES, Step, World, policy_key};
 

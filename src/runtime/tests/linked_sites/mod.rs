@@ -296,7 +296,7 @@ impl Federation {
     }
 
     fn policy_at(&self, site: usize) -> &Resource {
-        &self.state(site).engine().existing_object(&policy_key()).unwrap().resource
+        &self.state(site).engine().guard().existing_object(&policy_key()).unwrap().resource
     }
 
     fn holder(&self) -> Option<usize> {
@@ -322,8 +322,7 @@ impl Federation {
 
     fn failing_checks(&self, site: usize) -> Vec<Check> {
         let problems = self.state(site).problems(self.world.now(site));
-        let checks =
-            problems.checklist(&mcdns_runtime::internal::Audience::All, mcdns_runtime::internal::Extent::Brief);
+        let checks = problems.checklist(&mcdns_runtime::Audience::All, mcdns_runtime::Extent::Brief);
         checks.into_iter().filter(|check| check.verdict != Verdict::Ok).collect()
     }
 

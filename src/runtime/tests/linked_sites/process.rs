@@ -16,7 +16,7 @@ use mcdns_model::{
 };
 use mcdns_publish::lease::ZoneLease;
 use mcdns_report::{COPY_NAME, Encoded, Objects, Version};
-use mcdns_runtime::internal::{Change, Gap, Input, OpenState, Setup, saved_report, saved_sites, site_view};
+use mcdns_runtime::{Change, Gap, Input, OpenState, Setup, saved_report, saved_sites, site_view};
 use mcdns_sites::{
     LinkMemory, SiteEvent,
     transport::{Collector, Heartbeat, ReceivedVersion},
@@ -286,7 +286,7 @@ impl Process {
             let in_force = engine.facts().policy_object(&policy.namespaced_name()).filter(|one| !one.is_remote());
             let accepted = sites.config.superseded(&policy).map(|(local, _)| local).or(in_force);
             host.last_valid.extend(accepted.map(|object| (policy.clone(), object.clone())));
-            let Some(status) = engine.policy_health(&policy.namespaced_name()) else { continue };
+            let Some(status) = engine.inspect().policy_health(&policy.namespaced_name()) else { continue };
             let key = ObjectKey { kind: ResourceKind::PolicyStatus, ..policy };
             host.objects.insert(key, Object::new(Resource::PolicyStatus(status.into())).into());
         }

@@ -20,7 +20,7 @@ use mcdns_model::{
     traffic::Drain,
 };
 use mcdns_report::Objects;
-use mcdns_runtime::internal::{Change, Input, Setup};
+use mcdns_runtime::{Change, Input, Setup};
 use mcdns_sites::{
     SiteEvent,
     operations::{Event, Evidence, Task},

@@ -11,7 +11,7 @@ use mcdns_model::{
     },
     traffic::{DrainPhase, DrainStatus},
 };
-use mcdns_runtime::internal::Change;
+use mcdns_runtime::Change;
 use mcdns_sites::{SiteEvent, operations::Event};
 use proptest::prelude::*;
 
@@ -28,7 +28,7 @@ impl Site {
     }
 
     fn status(&self) -> Option<DrainStatus> {
-        self.server.state.engine().report_drain("d", Some(self.server.now))?.status
+        self.server.state.engine().inspect().report_drain("d", Some(self.server.now))?.status
     }
 
     fn add_tombstones(&mut self, count: i64) {
@@ -45,7 +45,7 @@ impl Site {
     }
 
     fn message(&self) -> String {
-        self.server.state.engine().report_drain("d", None).unwrap().conditions[1].message.clone()
+        self.server.state.engine().inspect().report_drain("d", None).unwrap().conditions[1].message.clone()
     }
 
     /// Tells this site which site holds the publishing lease. If `fixed_ttl` is set, this site has also published the
@@ -58,7 +58,7 @@ impl Site {
             holder,
             has_lease: true,
         }]));
-        let checkpoint = self.server.state.engine().drain_checkpoints().next().unwrap();
+        let checkpoint = self.server.state.engine().traffic().drain_checkpoints().next().unwrap();
         self.handle(Event::Deliveries(checkpoint, vec![Delivery { publisher, zone: apex(), fixed_ttl }]));
     }
 }
@@ -94,7 +94,7 @@ fn a_cordon_from_another_site_becomes_the_annotation_which_then_decides() {
     assert_eq!(network.address_counts(), [3, 3, 2]);
     network.settle();
     assert_eq!(network.address_counts(), [2; 3]);
-    assert_eq!(network.sites[OHIO].server.state.engine().own_cordon_annotation("ohio"), Some(true));
+    assert_eq!(network.sites[OHIO].server.state.engine().facts().own_cordon_annotation("ohio"), Some(true));
     assert!(network.sites[TOKYO].annotations.is_empty());
     network.sites[OHIO].annotate(false);
     network.settle();
@@ -110,13 +110,14 @@ fn a_survivor_with_a_slow_clock_undoes_the_cordon_of_a_lost_site() {
     network.silence(&[OHIO]);
     network.sites[TOKYO].cordon("ohio", false);
     network.settle();
-    let is_cordoned = |site: &Site| site.server.state.engine().cluster_states().any(|(_, state)| state.cordoned);
+    let is_cordoned =
+        |site: &Site| site.server.state.engine().facts().cluster_states().any(|(_, state)| state.cordoned);
     assert_eq!(network.sites.each_ref().map(is_cordoned), [true, false, false]);
 
     // The uncordon stays in effect after the site that issued it is lost.
     network.silence(&[TOKYO]);
     network.link(&[OHIO, PARIS]);
-    assert_eq!(network.sites[OHIO].server.state.engine().own_cordon_annotation("ohio"), Some(false));
+    assert_eq!(network.sites[OHIO].server.state.engine().facts().own_cordon_annotation("ohio"), Some(false));
 }
 
 #[test]
@@ -175,7 +176,11 @@ fn a_restore_neither_revives_nor_ends_a_cordon() {
         network.restart(OHIO);
         network.settle();
         assert_eq!(network.address_counts(), counts, "{case}");
-        assert_eq!(network.sites[OHIO].server.state.engine().own_cordon_annotation("ohio"), Some(cordoned), "{case}");
+        assert_eq!(
+            network.sites[OHIO].server.state.engine().facts().own_cordon_annotation("ohio"),
+            Some(cordoned),
+            "{case}"
+        );
         network.sites[OHIO].annotate(!cordoned);
         network.settle();
         assert_eq!(network.address_counts(), [2 + usize::from(cordoned); 3], "{case}");
@@ -190,7 +195,7 @@ fn a_cluster_that_joins_again_is_not_cordoned() {
     network.sites[OHIO].store(&system(ResourceKind::Cluster, "ohio"), None);
     network.sites[OHIO].annotate(false);
     network.settle();
-    assert!(network.sites[TOKYO].server.state.engine().cluster_states().all(|(_, state)| !state.cordoned));
+    assert!(network.sites[TOKYO].server.state.engine().facts().cluster_states().all(|(_, state)| !state.cordoned));
 }
 
 #[test]
@@ -349,7 +354,7 @@ proptest! {
         }
         network.silence(&[]);
         network.wait();
-        let phase = network.sites[OHIO].server.state.engine().drain_names().next().map(|_| DrainPhase::Drained);
+        let phase = network.sites[OHIO].server.state.engine().traffic().drain_names().next().map(|_| DrainPhase::Drained);
         prop_assert_eq!(network.phases(), [phase; 3]);
         prop_assert_eq!(network.address_counts(), [3 - usize::from(is_cordoned) - usize::from(phase.is_some()); 3]);
     }

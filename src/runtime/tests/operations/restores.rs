@@ -42,7 +42,7 @@ impl Network {
     #[track_caller]
     fn assert_cordoned(&self, cordoned: bool) {
         for site in self.sites.iter().filter(|site| site.server.state.sites().roster.is_server()) {
-            assert_eq!(site.server.state.engine().cluster_states().any(|(_, state)| state.cordoned), cordoned);
+            assert_eq!(site.server.state.engine().facts().cluster_states().any(|(_, state)| state.cordoned), cordoned);
         }
     }
 
@@ -110,7 +110,7 @@ fn a_site_that_is_restored_without_state_changes_no_cordon() {
             network.edit(cordoned);
             network.restore_before_contact(PARIS, objects, &report);
             assert_eq!(
-                network.sites[TOKYO].server.state.engine().cluster_states().any(|(_, state)| state.cordoned),
+                network.sites[TOKYO].server.state.engine().facts().cluster_states().any(|(_, state)| state.cordoned),
                 cordoned
             );
             network.settle_as(cordoned);

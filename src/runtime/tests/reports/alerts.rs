@@ -6,7 +6,7 @@ use mcdns_model::{
     site::Contact,
     traffic::{FailoverPolicy, Policy, Tier},
 };
-use mcdns_runtime::internal::{Audience, Extent};
+use mcdns_runtime::{Audience, Extent};
 
 use super::*;
 

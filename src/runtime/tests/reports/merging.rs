@@ -40,7 +40,8 @@ fn servers_answer_with_the_clusters_of_all_sites_and_report_only_their_own() {
     world.assert_addresses(SERVERS, &[1, 2, 3]);
     assert!(keys(&world.report(OHIO).report).iter().all(|key| key.ends_with("ohio")));
     for service in ["web", "api"] {
-        let clusters = world.sites[OHIO].server.state.engine().explain(&name(service)).record.unwrap().clusters;
+        let clusters =
+            world.sites[OHIO].server.state.engine().inspect().explain(&name(service)).record.unwrap().clusters;
         let sites: Vec<_> = clusters.iter().map(|cluster| cluster.reason.split("reported by site ").nth(1)).collect();
         assert_eq!(sites, [Some("factory"), None, Some("tokyo")]);
     }
@@ -142,7 +143,10 @@ fn a_missing_report_or_list_leaves_names_unknown_and_unpublished() {
     let records = [workload("shop", "web"), RecordId::object(RecordKind::Service, NamespacedName::new("shop", "api"))];
     let waits = |world: &World| {
         let state = &world.sites[OHIO].server.state;
-        (state.unread().next().is_some(), records.each_ref().map(|record| state.engine().awaits_resolver(record)))
+        (
+            state.unread().next().is_some(),
+            records.each_ref().map(|record| state.engine().inspect().awaits_resolver(record)),
+        )
     };
     world.sites[TOKYO].report.clear();
     world.restart(OHIO, |_| true);
@@ -172,7 +176,11 @@ fn a_server_reports_a_mistyped_limit_that_excludes_an_agent() {
         let mut world = World::new();
         let hints = |world: &World, service| {
             let state = &world.sites[OHIO].server.state;
-            state.sites().explain(&state.engine().inspect(), state.engine().explain(&name(service))).hints.concat()
+            state
+                .sites()
+                .explain(&state.engine().inspect(), state.engine().inspect().explain(&name(service)))
+                .hints
+                .concat()
         };
         assert!(
             !world.sites[OHIO].server.has_finding(Reason::OutsideSite)
@@ -259,7 +267,7 @@ fn an_agents_claim_keeps_its_first_seen_time_across_restarts() {
     let mut world = World::new();
     let ages = |world: &World| {
         [OHIO, TOKYO].map(|site| {
-            world.sites[site].server.state.engine().record_object(&workload("shop", "new")).unwrap().created
+            world.sites[site].server.state.engine().facts().record_object(&workload("shop", "new")).unwrap().created
         })
     };
     world.observe(AGENT, service("factory", "shop", "new", 9));
@@ -490,7 +498,7 @@ fn count_records(world: &mut World) -> [usize; 2] {
     world.settle();
     world.wait(60);
     [OHIO, TOKYO].map(|site| {
-        world.sites[site].server.state.engine().record_ids().filter(|id| id.workload().is_none()).count() - 1
+        world.sites[site].server.state.engine().inspect().record_ids().filter(|id| id.workload().is_none()).count() - 1
     })
 }
 
@@ -630,14 +638,17 @@ fn a_loss_is_held_if_the_report_was_lost_or_restored_with_the_objects() {
 fn the_dnsendpoint_of_a_record_follows_known_addresses_while_a_report_is_missing() {
     let mut world = World::new();
     let record = RecordId::object(RecordKind::Service, NamespacedName::new("shop", "api"));
-    let published = world.sites[OHIO].server.state.engine().endpoints_of(&record).unwrap();
+    let published = world.sites[OHIO].server.state.engine().default_view().endpoints_of(&record).unwrap();
     world.sites[AGENT].report.clear();
     world.restart(OHIO, |_| true);
     world.set_address(OHIO, "ohio", 4);
     let engine = world.sites[OHIO].server.state.engine();
     let endpoint = record.system_endpoint_name();
-    assert!(engine.amends_endpoint(&endpoint));
-    assert_eq!(engine.amend_endpoint(&endpoint, &published)[0].targets, ["192.0.2.2", "192.0.2.3", "192.0.2.4"]);
+    assert!(engine.default_view().amends_endpoint(&endpoint));
+    assert_eq!(
+        engine.default_view().amend_endpoint(&endpoint, &published)[0].targets,
+        ["192.0.2.2", "192.0.2.3", "192.0.2.4"]
+    );
 }
 
 proptest! {
@@ -717,7 +728,7 @@ fn an_agent_reports_checks_without_probing_and_only_within_the_limits() {
         world.observe(AGENT, vec![checked_cluster(cluster, url)]);
         world.set_address(AGENT, "factory", 4);
         world.assert_addresses(SERVERS, &[1, 2, 4]);
-        assert_eq!(world.server(OHIO).state.engine().probe_results().count(), probes, "{cluster} {url}");
+        assert_eq!(world.server(OHIO).state.engine().traffic().probe_results().count(), probes, "{cluster} {url}");
         assert!(!world.server(AGENT).state.awaits_probes());
     }
 }

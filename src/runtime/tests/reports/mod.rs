@@ -16,7 +16,7 @@ use mcdns_model::{
     site::{CopyMode, Link, Links, SiteOptions, SiteRole, facts::Registry},
 };
 use mcdns_report::{Objects, Version};
-use mcdns_runtime::internal::{Change, Input, Setup};
+use mcdns_runtime::{Change, Input, Setup};
 use mcdns_sites::SiteEvent;
 
 use crate::site::{self, Server, event, global_name as name};

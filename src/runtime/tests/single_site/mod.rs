@@ -312,7 +312,7 @@ impl Site {
     fn check_answers(&self, index: usize) {
         let Some(replica) = self.servers[index].as_ref().filter(|replica| replica.is_ready()) else { return };
         // A new address gets no traffic before its first passing check.
-        let is_pending = replica.server.state.engine().probes().any(|(_, result)| result.is_none());
+        let is_pending = replica.server.state.engine().traffic().probe_results().any(|(_, result)| result.is_none());
         let is_unprobed = !replica.was_ready.replace(true) && is_pending && !replica.has_probed;
         assert!(!is_unprobed, "server {index} becomes ready with verdicts from before its start");
         let causes = self.causes(replica);

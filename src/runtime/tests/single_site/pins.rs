@@ -8,7 +8,7 @@ use mcdns_model::{
     site::Links,
     traffic::{Failback, FailoverPolicy, Policy, Tier, failback::PinRequest},
 };
-use mcdns_runtime::internal::{Change, Input};
+use mcdns_runtime::{Change, Input};
 use mcdns_sites::SiteEvent;
 
 use super::world::{MEMBERS, PRIMARY, STANDBY, WEB, World, member_of, name_of, record_of};

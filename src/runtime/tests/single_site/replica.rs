@@ -15,7 +15,7 @@ use mcdns_model::{
     collections::SortedMap,
     report::{ListId, ListState, Lists},
 };
-use mcdns_runtime::internal::{Change, Input, OpenState, Setup};
+use mcdns_runtime::{Change, Input, OpenState, Setup};
 use mcdns_serve::Condition;
 use tokio::sync::watch;
 
@@ -125,7 +125,7 @@ impl Replica {
     /// Writes the status of the policy, and the DNSEndpoints by the rules of the controller.
     pub(super) fn write_host(&self, world: &mut World) {
         let engine = views::publisher_engine(&self.server.state, views::INTERNAL);
-        world.policy_status = self.server.state.engine().policy_health(&NamespacedName::new("shop", "web"));
+        world.policy_status = self.server.state.engine().inspect().policy_health(&NamespacedName::new("shop", "web"));
         for service in 0..SERVICES.len() {
             let record = record_of(service);
             let name = record.workload().unwrap().endpoint_name();

@@ -8,7 +8,7 @@ use mcdns_model::{
     report::{ListId, ListState, Lists},
 };
 use mcdns_report::Objects;
-use mcdns_runtime::internal::{Change, Input};
+use mcdns_runtime::{Change, Input};
 use proptest::{collection::vec, prelude::*};
 
 use super::{
@@ -182,7 +182,7 @@ fn a_replica_keeps_probing_the_clusters_of_a_stale_inventory() {
     );
     let down = vec![entry(Inventory::ArgoCd, ConditionStatus::False)];
     with_inventory(&mut replica, (Inventory::ArgoCd, ListState::Stale), down, &site.world.report);
-    let (name, state) = replica.state.engine().cluster_states().next().unwrap();
+    let (name, state) = replica.state.engine().facts().cluster_states().next().unwrap();
     assert_eq!((&**name, state.health), ("ohio", Health::NotReady));
 }
 

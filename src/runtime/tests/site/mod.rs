@@ -18,10 +18,8 @@ use mcdns_model::{
 };
 use mcdns_report::{COPY_NAME, Objects, Planner, Reader, Version};
 use mcdns_runtime::{
-    InitialSync, Role, SourceId, State,
-    internal::{
-        Change, ChangedItems, Commit, HoldsExchange, Input, OpenState, Setup, SourceEvent, SourceStatus, saved_report,
-    },
+    Change, ChangedItems, Commit, HoldsExchange, InitialSync, Input, OpenState, Role, Setup, SourceEvent, SourceId,
+    SourceStatus, State, saved_report,
 };
 use mcdns_serve::{Responder, SnapshotStore};
 use mcdns_sites::SiteEvent;
@@ -152,7 +150,7 @@ impl Server {
 
     /// Runs all health checks, and delivers the verdicts that have changed.
     pub(crate) fn probe(&mut self, passes: impl Fn(&Probe) -> bool) {
-        let results = self.state.engine().probe_results().filter_map(|(probe, known)| {
+        let results = self.state.engine().traffic().probe_results().filter_map(|(probe, known)| {
             let verdict = if passes(probe) { AddressVerdict::Passing } else { AddressVerdict::Failing };
             known.is_none_or(|known| known.verdict != verdict).then(|| (probe.clone(), ProbeResult::new(verdict)))
         });

@@ -5,10 +5,7 @@ use std::{sync::Weak, time::Duration};
 
 use mcdns_config::Flags;
 use mcdns_model::{Object, ObjectKey, Scope, Timestamp, collections::SortedMap};
-use mcdns_runtime::{
-    Overlay, State,
-    internal::{Input, Setup},
-};
+use mcdns_runtime::{Input, Overlay, Setup, State};
 use rstest::rstest;
 use serde_json::json;
 use support::api_server::{ApiServer, Fault};

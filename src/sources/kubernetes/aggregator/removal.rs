@@ -12,10 +12,7 @@ use std::sync::{
 };
 
 use mcdns_model::{ClusterName, ObjectKey, ResourceKind, Scope, collections::SortedMap};
-use mcdns_runtime::{
-    State,
-    internal::{Commit, Subscriber},
-};
+use mcdns_runtime::{Commit, State, Subscriber};
 
 /// One removal of one member. A member that returns and is removed again gets a new one, so that a late confirmation
 /// cannot apply to it.

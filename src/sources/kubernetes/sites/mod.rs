@@ -34,7 +34,7 @@ use mcdns_model::{
     site::{Links, SiteName, SiteRole},
 };
 use mcdns_report::Objects;
-use mcdns_runtime::internal::{Gap, SourceStatus};
+use mcdns_runtime::{Gap, SourceStatus};
 use mcdns_sites::{LinkMemory, SiteEvent, transport::Collector};
 use tokio::{
     sync::{Notify, watch},

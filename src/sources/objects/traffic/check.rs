@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, time::Duration};
 
-use mcdns_api::internal::HealthCheckSpec;
+use mcdns_api::policy::HealthCheckSpec;
 use mcdns_config::parse::show_duration;
 use mcdns_model::{
     check::{Reason, shorten},

@@ -1,7 +1,7 @@
 //! Validates `spec.clientRules` of a TrafficPolicy.
 
 use ipnet::IpNet;
-use mcdns_api::internal::{ClientMatchSpec, ClientRuleSpec};
+use mcdns_api::policy::{ClientMatchSpec, ClientRuleSpec};
 use mcdns_config::parse;
 use mcdns_model::{
     check::shorten,

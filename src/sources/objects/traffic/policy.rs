@@ -10,7 +10,7 @@ use std::{
 };
 
 use mcdns_api::{
-    internal::{FailoverSpec, PinSpec, PolicySpec, ReadinessSpec},
+    policy::{FailoverSpec, PinSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
 use mcdns_config::parse;
@@ -103,7 +103,7 @@ pub(super) fn record_id(
     host: Option<&str>,
 ) -> Result<RecordId, FieldError> {
     let objects = [RecordKind::Service, RecordKind::Ingress].map(|kind| RecordId::object(kind, name.clone()));
-    let workloads: Vec<_> = WorkloadKind::KNOWN
+    let workloads: Vec<_> = WorkloadKind::ALL
         .iter()
         .map(|&kind| RecordId::of_workload(&WorkloadRef { kind, name: name.clone() }, host))
         .collect();

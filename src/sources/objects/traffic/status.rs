@@ -1,7 +1,7 @@
 //! Parses the statuses of TrafficPolicy, Drain and record objects. The leader writes health check results and drain
 //! progress there, and every replica reads them.
 
-use mcdns_api::{internal, traffic as api};
+use mcdns_api::{policy, traffic as api};
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, Timestamp,
     check::shorten,
@@ -25,7 +25,7 @@ pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedAuxiliary {
     #[derive(Deserialize)]
     struct Object {
         metadata: Metadata,
-        status: Option<internal::PolicyStatus>,
+        status: Option<policy::PolicyStatus>,
     }
     #[derive(Deserialize)]
     struct Metadata {
@@ -33,7 +33,7 @@ pub(in crate::objects) fn policy(body: Node<'_>) -> ParsedAuxiliary {
     }
     let Object { metadata, status } = body.read("")?;
     let (namespace, status) = (metadata.namespace.unwrap_or_default(), status.unwrap_or_default());
-    let parse = |field, records: &[internal::RecordStatus]| -> Result<Vec<_>, _> {
+    let parse = |field, records: &[policy::RecordStatus]| -> Result<Vec<_>, _> {
         records.iter().map(|record| record_health(field, &namespace, record)).collect()
     };
     let pins = status.pins.iter().map(|pin| pin_status(&namespace, pin)).collect::<Result<_, _>>()?;
@@ -64,7 +64,7 @@ fn read_status<Status: DeserializeOwned + Default>(body: Node<'_>) -> Result<Sta
     Ok(body.read::<WithStatus<Status>>("")?.status.unwrap_or_default())
 }
 
-fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) -> Result<RecordHealth, FieldError> {
+fn record_health(field: &str, namespace: &str, status: &policy::RecordStatus) -> Result<RecordHealth, FieldError> {
     let record = &status.health;
     let mut view = HealthView::default();
     for api::AddressHealth { address, verdict } in &record.addresses {
@@ -90,9 +90,9 @@ fn record_health(field: &str, namespace: &str, status: &internal::RecordStatus) 
     Ok(RecordHealth { record: record_id(field, &record.kind, &name, record.host.as_deref())?, view })
 }
 
-fn rule_health(field: &str, status: &internal::ClientRuleStatus) -> Result<HealthView, FieldError> {
+fn rule_health(field: &str, status: &policy::ClientRuleStatus) -> Result<HealthView, FieldError> {
     let tiers =
-        |one: &internal::TierStatus| tier_state(field, one.active_tiers, &one.failed_tiers, &one.recovering_tiers);
+        |one: &policy::TierStatus| tier_state(field, one.active_tiers, &one.failed_tiers, &one.recovering_tiers);
     Ok(HealthView {
         tiers: tiers(&status.tiers)?,
         ipv6: status.ipv6.as_ref().map(tiers).transpose()?.map(Box::new),
@@ -101,7 +101,7 @@ fn rule_health(field: &str, status: &internal::ClientRuleStatus) -> Result<Healt
     })
 }
 
-fn pin_status(namespace: &str, status: &internal::PinStatus) -> Result<PinStatus, FieldError> {
+fn pin_status(namespace: &str, status: &policy::PinStatus) -> Result<PinStatus, FieldError> {
     let field = "status.pins";
     let effect = one_of(field, &status.state, &PinEffect::ALL.map(|effect| (effect.as_str(), effect)))?;
     let names = |pools: &[String]| pools.iter().map(|pool| pool.as_str().into()).collect_btree();

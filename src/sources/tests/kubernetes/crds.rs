@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use mcdns_model::{Object, ObjectKey};
 use mcdns_sources::{
-    internal::KubernetesBatch,
+    KubernetesBatch,
     kubernetes::{Handle, Kubernetes},
 };
 use rstest::rstest;

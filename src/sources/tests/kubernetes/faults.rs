@@ -450,7 +450,7 @@ async fn slices_replace_seeded_endpoints_without_a_gap_or_a_hold() {
             observer.progress.unread.is_empty()
         })
         .await;
-    assert!(observer.engine.held_members().is_empty());
+    assert!(observer.engine.guard().held_members().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

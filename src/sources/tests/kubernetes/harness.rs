@@ -17,7 +17,7 @@ use mcdns_model::{
     health::{Health, Verdict},
 };
 use mcdns_sources::{
-    internal::KubernetesBatch,
+    KubernetesBatch,
     kubernetes::{Handle, HealthMode, HealthOptions, Kubernetes, Options, Progress, Report},
     objects::managed_selector,
 };
@@ -210,7 +210,7 @@ impl Observer {
 
     /// The addresses of a name.
     pub(crate) fn addresses(&self, name: &str) -> Vec<String> {
-        let zones = self.engine.snapshot().zones().flat_map(Zone::expanded);
+        let zones = self.engine.default_view().snapshot().zones().flat_map(Zone::expanded);
         let here = zones.filter(|(owner, _)| owner.to_string() == name).flat_map(|(_, rrsets)| rrsets);
         let mut addresses: Vec<String> = here
             .filter(|rrset| rrset.record_type == RecordType::A)

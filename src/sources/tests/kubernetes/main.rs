@@ -1,7 +1,5 @@
 //! Tests of the watches and of discovery, against in-process API servers with fault injection.
 
-#![allow(deprecated, reason = "these tests cover the released interface too")]
-
 mod crds;
 mod discovery;
 mod faults;
@@ -10,6 +8,5 @@ mod health;
 mod host;
 mod members;
 mod outages;
-mod released;
 mod traffic;
 mod turns;

@@ -265,7 +265,7 @@ async fn mass_deleted_clusters_keep_their_answers_and_are_relisted_on_return() {
     lose_all(&federation, &names, &mut observer).await;
     observer
         .until("the loss is held", |observer| {
-            observer.engine.findings().iter().any(|finding| finding.code == FindingCode::Held)
+            observer.engine.inspect().diagnose().iter().any(|finding| finding.code == FindingCode::Held)
         })
         .await;
     assert_eq!(observer.addresses(WEB).len(), 12);
@@ -336,7 +336,7 @@ async fn a_cluster_that_rejoins_empty_contributes_no_address() {
     federation.join("eu");
     observer.until("the new one is observed", |observer| observer.has(&ObjectKey::observed_member(&"eu".into()))).await;
     assert_eq!(observer.addresses(WEB), ["198.51.100.1"]);
-    assert!(observer.engine.findings().iter().all(|finding| finding.code != FindingCode::Held));
+    assert!(observer.engine.inspect().diagnose().iter().all(|finding| finding.code != FindingCode::Held));
 }
 
 #[tokio::test(start_paused = true)]

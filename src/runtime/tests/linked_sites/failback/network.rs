@@ -328,7 +328,7 @@ impl Network {
         });
         replica.set_role(leads, follows);
         if leads {
-            if replica.process.server.state.may(mcdns_runtime::internal::Action::Publish) && second % 2 == 0 {
+            if replica.process.server.state.may(mcdns_runtime::Action::Publish) && second % 2 == 0 {
                 replica.process.publish(world, false);
             }
             replica.process.write_host(world);

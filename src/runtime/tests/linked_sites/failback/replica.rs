@@ -6,7 +6,7 @@ use mcdns_model::{
     check::Reason,
     traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult},
 };
-use mcdns_runtime::internal::{Change, Input};
+use mcdns_runtime::{Change, Input};
 
 use crate::linked_sites::{process::Process, world::World};
 

@@ -280,7 +280,7 @@ impl Run {
     fn copies_differ(&self) -> bool {
         manifests().keys().any(|key| {
             let stored = self.sites.world.hosts.iter().filter_map(|host| host.objects.get(key));
-            let used = (0..AGENT).filter_map(|server| self.sites.state(server).engine().existing_object(key));
+            let used = (0..AGENT).filter_map(|server| self.sites.state(server).engine().guard().existing_object(key));
             let specs: Vec<_> = stored.chain(used).map(|object| &object.resource).collect();
             specs.iter().any(|spec| *spec != specs[0])
         })

@@ -73,7 +73,7 @@ fn a_mistake_keeps_the_last_valid_rules_and_never_opens_the_zone() {
         }
         let findings = files.findings();
         assert!(findings.contains(finding) && findings.contains("the last valid rules stay in force"), "{findings}");
-        let conditions = files.engine.domain_conditions().into_values().next().expect("a Domain").1;
+        let conditions = files.engine.inspect().domain_statuses().into_values().next().expect("a Domain").1;
         assert_eq!((conditions[0].status, conditions[0].reason), (true, "RulesInvalid"));
     }
 }
@@ -85,7 +85,10 @@ fn a_held_domain_keeps_its_rules() {
     served(&mut files, RULES);
     files.remove("host/domain.yaml");
     files.wait(60);
-    assert_eq!((files.engine.holds().len(), files.addresses(OWN).len(), files.addresses(FOREIGN).len()), (1, 1, 0));
+    assert_eq!(
+        (files.engine.guard().holds().len(), files.addresses(OWN).len(), files.addresses(FOREIGN).len()),
+        (1, 1, 0)
+    );
     assert_eq!(served(&mut files, ""), [OWN, FOREIGN, RESERVED]);
 }
 

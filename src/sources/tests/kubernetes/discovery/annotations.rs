@@ -71,7 +71,7 @@ fn cluster(is_headless: bool) -> Files {
 
 pub(super) fn ttl(files: &Files, name: &str) -> Option<u32> {
     let name = OwnerName::parse(name).expect("a name");
-    Some(files.engine.snapshot().zones().find_map(|zone| zone.entry(&name))?.rrsets.first()?.ttl)
+    Some(files.engine.default_view().snapshot().zones().find_map(|zone| zone.entry(&name))?.rrsets.first()?.ttl)
 }
 
 #[rstest]
@@ -218,7 +218,7 @@ fn a_bad_annotation_is_reported_and_removes_no_name(#[case] annotation: &str, #[
 fn a_cluster_ip_service_gets_advice_to_use_an_internal_hostname() {
     let mut files = cluster(false);
     files.put(WEB, &service("new/hostname: web.example.com", "clusterIP: 10.96.0.1"));
-    assert_eq!(files.engine.record_keys().count(), 0);
+    assert_eq!(files.engine.inspect().record_ids().count(), 0);
     assert!(files.findings().contains("annotate internal-hostname instead"), "{}", files.findings());
 }
 

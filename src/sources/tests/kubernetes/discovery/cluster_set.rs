@@ -79,10 +79,12 @@ fn query_from(files: &Files, client: &str, question: &str) -> String {
     let (owner, record_type) = question.split_once(' ').expect("a name and a type");
     let (mut qname, record_type) = (QueryName::new(), record_type.parse().expect("a type"));
     qname.read(name(format!("{owner}.clusterset.local").trim_start_matches("@.")).as_wire());
-    let Some((zone, apex)) = files.engine.snapshot().find_zone(&qname, record_type) else { return "no zone".into() };
+    let Some((zone, apex)) = files.engine.default_view().snapshot().find_zone(&qname, record_type) else {
+        return "no zone".into();
+    };
     let cidr = "10.2.0.0/16".parse().expect("a network");
     let networks = vec![ClientNetwork { cidr, cluster: Some("paris".into()), region: None, availability_zone: None }];
-    let clients = files.engine.client_map(&ClientOptions { networks, ..ClientOptions::default() }, None);
+    let clients = files.engine.facts().client_map(&ClientOptions { networks, ..ClientOptions::default() }, None);
     let zone = zone.authoritative().expect("names");
     let view = zone.seen_from(&clients, client.parse().expect("an address"), &qname, apex).expect("a view");
     match view.lookup(&qname, apex, record_type) {
@@ -135,7 +137,7 @@ fn a_cluster_set_ip_has_addresses_and_ports_whatever_its_endpoints() {
             ("@ SOA", "ns1 hostmaster 1 3600 600 604800 5"),
         ],
     );
-    assert_eq!(files.engine.explain(&name("web.shop.svc.cluster.local")).zone, None);
+    assert_eq!(files.engine.inspect().explain(&name("web.shop.svc.cluster.local")).zone, None);
     assert_eq!(files.findings(), "");
     files.remove("members/ohio/web.yaml");
     check(&files, &[("web.shop.svc A", "NXDOMAIN"), ("shop.svc A", "NXDOMAIN")]);
@@ -185,14 +187,18 @@ fn the_imports_of_two_clusters_are_never_merged() {
     files.put("members/ohio/web.yaml", &web("10.42.0.1"));
     assert_eq!(query_from(&files, PARIS, "web.shop.svc A"), "NXDOMAIN");
     assert_eq!(query_from(&files, PARIS, "dns-version TXT"), "\"1.0.0\"");
-    let generation = files.engine.snapshot().generation();
+    let generation = files.engine.default_view().snapshot().generation();
     files.put("members/paris/web.yaml", &web("10.42.0.2"));
-    assert_eq!(files.engine.snapshot().generation(), generation, "another view is not part of the zone");
+    assert_eq!(files.engine.default_view().snapshot().generation(), generation, "another view is not part of the zone");
     assert_eq!([OUTSIDE, PARIS].map(|client| query_from(&files, client, "web.shop.svc A")), ["10.42.0.1", "10.42.0.2"]);
-    let explanation = files.engine.explain(&name("web.shop.svc.clusterset.local"));
+    let explanation = files.engine.inspect().explain(&name("web.shop.svc.clusterset.local"));
     assert!(explanation.verdict.ends_with("comes from ServiceImport shop/web in ohio"), "{explanation:?}");
     assert_eq!(explanation.hints, ["clients in paris get other records, from the ServiceImport there"]);
-    let wanted = files.engine.wanted_name(&name("clusterset.local"), &explanation.name).expect("a name to publish");
+    let wanted = files
+        .engine
+        .default_view()
+        .wanted_name(&name("clusterset.local"), &explanation.name)
+        .expect("a name to publish");
     assert_eq!((wanted.ttl, &*wanted.reason), (5, "ServiceImport shop/web in ohio"));
     files.remove("members/ohio/web.yaml");
     assert_eq!([OUTSIDE, PARIS].map(|client| query_from(&files, client, "web.shop.svc A")), ["NXDOMAIN", "10.42.0.2"]);
@@ -242,7 +248,7 @@ fn a_lost_or_cordoned_exporter_leaves_while_another_remains(#[case] kind: &str, 
     files.wait(600);
     assert_eq!(answers(&files), ["10.98.0.1"; 2]);
     check(&files, &[(own, "10.97.0.1"), ("db.shop.svc SRV", srv), ("_pg._tcp.db.shop.svc SRV", srv)]);
-    let hints = files.engine.explain(&name("db.shop.svc.clusterset.local")).hints;
+    let hints = files.engine.inspect().explain(&name("db.shop.svc.clusterset.local")).hints;
     assert!(hints.concat().contains("the exporter b is down"), "{hints:?}");
 
     cordon(&mut files, "c", true);
@@ -374,7 +380,7 @@ proptest! {
         }
         let mut fresh = ohio();
         last.iter().rev().for_each(|(path, text)| fresh.put(path, text));
-        let update = fresh.engine.set_options(fresh.engine.options().clone(), None);
+        let update = fresh.engine.replace_options(fresh.engine.facts().options().clone(), None);
         prop_assert!(update.changes.is_empty());
         for owner in ["svc", "db.shop.svc", "_pg._tcp.db.shop.svc", "db-0.c1.db.shop.svc", "db-1.c1.db.shop.svc"] {
             for (client, record_type) in [(OUTSIDE, "A"), (OUTSIDE, "SRV"), (PARIS, "A"), (PARIS, "SRV")] {

@@ -115,7 +115,7 @@ impl Files {
     }
 
     fn replace_engine(&mut self, views: &[View]) {
-        let options = self.engine.discovery_options().clone();
+        let options = self.engine.facts().discovery_options().clone();
         self.directory = Directory::new(self.root.path(), directory::Options::default()).with_discovery(&options);
         self.engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
     }
@@ -147,7 +147,7 @@ impl Files {
     /// The IPv4 addresses at a name in the content of its zone.
     pub(super) fn addresses(&self, name: &str) -> Vec<String> {
         let name = OwnerName::parse(name).expect("a name");
-        let entries = self.engine.snapshot().zones().filter_map(|zone| zone.entry(&name));
+        let entries = self.engine.default_view().snapshot().zones().filter_map(|zone| zone.entry(&name));
         let rrsets = entries.flat_map(|entry| entry.rrsets).filter(|rrset| rrset.record_type == RecordType::A);
         let show = |data: &[u8]| format!("{}.{}.{}.{}", data[0], data[1], data[2], data[3]);
         rrsets.flat_map(|rrset| rrset.data().iter().map(|data| show(data)).collect::<Vec<_>>()).collect()
@@ -160,7 +160,7 @@ impl Files {
 
     /// All findings, as text.
     pub(super) fn findings(&self) -> String {
-        let all = self.directory.diagnostics().into_iter().chain(self.engine.diagnostics());
+        let all = self.directory.findings().into_iter().chain(self.engine.inspect().diagnose());
         all.map(|one| one.finding.to_string().replace(&*self.root.path().to_string_lossy(), ".") + "\n").collect()
     }
 }
@@ -185,13 +185,14 @@ pub(super) fn clients(files: &Files) -> ClientMap {
     };
     files
         .engine
+        .facts()
         .client_map(&ClientOptions { networks: (1..=3).map(network).collect(), ..ClientOptions::default() }, None)
 }
 
 /// Returns the last octets of each answer to A queries from 10.`network`.0.1. If there are several answers, each has
 /// its share, rounded to 5 %.
 pub(super) fn answers(files: &Files, name: &str, network: u8) -> String {
-    let snapshot = files.engine.snapshot().clone().with_clients(clients(files).into());
+    let snapshot = files.engine.default_view().snapshot().clone().with_clients(clients(files).into());
     let mut query = QueryName::new();
     query.read(OwnerName::parse(name).expect("a name").as_wire()).expect("a name");
     let (zone, apex) = snapshot.find_zone(&query, RecordType::A).expect("a zone");

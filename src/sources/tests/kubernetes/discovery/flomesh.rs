@@ -126,7 +126,10 @@ fn an_import_substitutes_for_unread_exports(#[values(ERIECANAL, FSM)] group: &st
     assert_eq!(files.addresses("web.shop.galactic.svc.asia1.asia.example.com"), ["192.0.2.1"]);
     assert!(files.addresses("web.shop.galactic.svc.default.example.com").is_empty());
     assert_finding(&files, "the Cluster c9 does not exist");
-    assert_eq!(files.engine.clusters().map(|(name, _)| &**name).collect::<Vec<_>>(), ["c1", "c2", "ohio", "paris"]);
+    assert_eq!(
+        files.engine.facts().cluster_states().map(|(name, _)| &**name).collect::<Vec<_>>(),
+        ["c1", "c2", "ohio", "paris"]
+    );
 
     files.put("members/c1/export.yaml", &export(group, "/", VALID));
     assert_eq!(files.addresses(GLOBAL), ["192.0.2.99"], "c1 has no ready endpoint");
@@ -211,7 +214,7 @@ fn a_policy_routes_the_clients_of_its_cluster_only(
     assert_eq!(answers(&files, GLOBAL, network), without_c1);
     files.remove(&format!("members/{member}/policy.yaml"));
     assert_eq!(answers(&files, GLOBAL, network), "3");
-    assert!(files.engine.snapshot().steering().is_empty());
+    assert!(files.engine.default_view().snapshot().steering().is_empty());
 }
 
 #[test]
@@ -221,7 +224,7 @@ fn drains_and_traffic_policies_take_precedence_and_explain_says_what_applies() {
     assert_finding(&files, "there is no cluster c8");
     let explain = |files: &Files, client: &str| {
         let name = OwnerName::parse(GLOBAL).expect("a name");
-        files.engine.explain_traffic(&name, &clients(files), client.parse().ok()).expect("traffic").steps
+        files.engine.inspect().explain_traffic(&name, &clients(files), client.parse().ok()).expect("traffic").steps
     };
     let (source, steps) = ("GlobalTrafficPolicy shop/web in c2 (FailOver)", explain(&files, "10.2.0.1"));
     assert_eq!(steps[0].summary, format!("{source} applies to this client"));

@@ -74,7 +74,7 @@ fn with_gateway(listener: &str) -> Files {
 
 /// Every host with addresses, as `host=address+address`, without the zone.
 fn published(files: &Files) -> String {
-    let hosts = files.engine.record_keys().filter_map(|key| Some(key.discovered()?.1?.to_owned()));
+    let hosts = files.engine.inspect().record_ids().filter_map(|key| Some(key.host()?.to_owned()));
     let entries =
         hosts.map(|host| format!("{}={}", host.replace(".example.com", ""), files.addresses(&host).join("+")));
     entries.filter(|entry| !entry.ends_with('=')).collect::<Vec<_>>().join(" ").replace("192.0.2", "")
@@ -143,7 +143,7 @@ fn a_listener_admits_kinds(#[case] kind: &str, #[case] version: &str, #[case] mo
     let mut files = Files::new(&[SourceKind::GatewayRoutes]);
     files.put(GATEWAY, &gateway("edge", ADDRESS, "").replace("protocol: HTTP", more));
     files.put(ROUTE, &attached(EDGE, "").replace("v1, kind: HTTPRoute", &format!("{version}, kind: {kind}")));
-    let records: Vec<String> = files.engine.record_keys().map(ToString::to_string).collect();
+    let records: Vec<String> = files.engine.inspect().record_ids().map(ToString::to_string).collect();
     assert_eq!(records, Vec::from_iter(is_admitted.then(|| format!("{kind} shop/web ({HOST})"))));
 }
 
@@ -294,7 +294,7 @@ fn a_target_on_a_route_is_reported_with_its_place(#[case] sources: &[SourceKind]
     let mut files = Files::new(sources);
     files.put(GATEWAY, &gateway("edge", ADDRESS, ""));
     files.put(ROUTE, &annotated(&attached(EDGE, ""), "old/target: 192.0.2.8"));
-    assert_eq!((&*published(&files), files.engine.findings().len()), ("a=.1", 1));
+    assert_eq!((&*published(&files), files.engine.inspect().diagnose().len()), ("a=.1", 1));
     assert_finding(&files, "/target]: has no effect on this object");
     assert_finding(&files, help);
 }
@@ -333,7 +333,7 @@ fn an_annotated_backend_replaces_its_route_and_fails_over(#[case] kind: &str) {
         files.put(&format!("members/{cluster}/slice.yaml"), &slice("web", true));
     }
     assert_eq!(answers(&files, HOST, 1), "1 2");
-    assert!(files.engine.findings().is_empty(), "{}", files.findings());
+    assert!(files.engine.inspect().diagnose().is_empty(), "{}", files.findings());
     for (is_ready, expected) in [(false, "2"), (true, "1 2")] {
         files.put("members/ohio/slice.yaml", &slice("web", is_ready));
         assert_eq!(answers(&files, HOST, 1), expected);
@@ -400,7 +400,7 @@ proptest! {
             rebuilt.put(&format!("members/{member}/all.yaml"), &objects.join("\n---\n"));
         }
         let findings = |files: &Files| {
-            let mut all: Vec<_> = files.engine.findings().into_iter().map(|one| Finding { place: None, ..one }).collect();
+            let mut all: Vec<_> = files.engine.inspect().diagnose().into_iter().map(|one| Finding { place: None, ..one.finding }).collect();
             all.sort();
             all
         };

@@ -20,7 +20,7 @@ fn gateway(name: &str) -> String {
 }
 
 fn held(files: &Files) -> Vec<String> {
-    files.engine.holds().into_iter().map(|hold| hold.message).collect()
+    files.engine.guard().holds().into_iter().map(|hold| hold.message).collect()
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_policy_stays_with_the_held_domain_of_its_discovered_names() {
     files.remove("host/domain.yaml");
     files.wait(3600);
     assert_eq!(files.addresses(HOST), ["192.0.2.2"]);
-    let checksum = files.engine.holds()[0].checksum.clone();
-    files.engine.release_hold(&checksum, None);
-    assert_eq!(files.engine.policy_names().count(), 0);
+    let checksum = files.engine.guard().holds()[0].checksum.clone();
+    files.engine.release(&checksum, None);
+    assert_eq!(files.engine.traffic().policy_names().count(), 0);
 }

@@ -103,15 +103,22 @@ fn another_namespace_cannot_take_the_name() {
 fn one_dnsendpoint_has_the_name_and_the_levels() {
     let files = in_ohio(&[SourceKind::Labels], &labelled(ANNOTATION));
     let workload = WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", "web") };
-    let records = files.engine.records_in_endpoint(&workload.endpoint_name());
-    assert_eq!(BTreeSet::from_iter(records), [workload.record(Some(HOST)), workload.record(None)].into());
+    let records = files.engine.inspect().records_written_to(&workload.endpoint_name());
+    assert_eq!(
+        BTreeSet::from_iter(records),
+        [
+            mcdns_model::RecordId::of_workload(&workload, Some(HOST)),
+            mcdns_model::RecordId::of_workload(&workload, None)
+        ]
+        .into()
+    );
 }
 
 /// Returns a server that knows the Services only from the report of `reader`.
 fn from_report(mut reader: Files) -> Files {
     reader.restart_without_origins();
-    let entry = |key| reader.engine.report_entry(&key).map(|entry| (key, entry));
-    let shard: Shard = reader.engine.exporters().into_iter().filter_map(entry).collect();
+    let entry = |key| reader.engine.facts().report_entry(&key).map(|entry| (key, entry));
+    let shard: Shard = reader.engine.facts().exporters().into_iter().filter_map(entry).collect();
     let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
     let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredService };
     let lists = ["ohio", "paris"].map(list).into();

@@ -55,7 +55,7 @@ async fn a_secret_is_a_member_whose_credentials_rotate_without_a_list() {
     federation.host.put(elsewhere);
     let mut observer = federation.observe();
     observer.until("it is read", |observer| has_service(observer, "prod-eu", "shop")).await;
-    assert_eq!(observer.engine.clusters().count(), 1);
+    assert_eq!(observer.engine.facts().cluster_states().count(), 1);
     assert!(observer.verdicts.is_empty() && observer.handle.member_secrets().is_empty());
     let stored = format!("{:?}", observer.objects);
     assert!(!stored.contains(TOKEN) && !stored.contains("one.example"), "{stored}");
@@ -180,7 +180,7 @@ fn names_that_collide_or_are_unusable_get_findings() {
     let mut renamed = secret("b", &[("name", "prod.eu")]);
     renamed["metadata"]["labels"][CLUSTER_NAME_LABEL] = "other".into();
     files.put("host/b.json", &renamed.to_string());
-    let names: Vec<_> = files.engine.clusters().map(|(name, _)| name.to_string()).collect();
+    let names: Vec<_> = files.engine.facts().cluster_states().map(|(name, _)| name.to_string()).collect();
     assert_eq!(names, ["ohio", "other", "paris", "prod-eu"]);
 }
 

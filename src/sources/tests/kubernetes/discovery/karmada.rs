@@ -97,10 +97,10 @@ fn clusters_and_bindings_give_placement_and_addresses() {
 
     put(&mut files, &binding("Service", "web", &[("k1", Value::Null), ("k2", json!({"loadBalancer": {}}))], &[]));
     assert_eq!(files.addresses(GLOBAL), BOTH);
-    files.wait(files.engine.options().grace_seconds);
+    files.wait(files.engine.facts().options().grace_seconds);
     assert_eq!(files.addresses(GLOBAL), [BOTH[0]], "a failed apply keeps the address, and an empty status does not");
     put(&mut files, &service(&json!({"mcdns.io/publish": "false"}), "203.0.113.9"));
-    assert_eq!(files.engine.record_keys().count(), 0);
+    assert_eq!(files.engine.inspect().record_ids().count(), 0);
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn each_host_of_an_ingress_has_the_clusters_that_serve_it() {
 fn nothing_is_discovered_by_default() {
     let mut files = Files::new(&[]);
     files.put("members/ohio/web.yaml", &ingress(&["a.example.com"], "192.0.2.1"));
-    assert_eq!(files.engine.record_keys().count(), 0);
+    assert_eq!(files.engine.inspect().record_ids().count(), 0);
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn only_local_pods_are_counted_and_each_once() {
     files.put("members/ohio/web.yaml", &service("192.0.2.1"));
     files.put("members/ohio/slices.yaml", &slices.join("\n---\n"));
     assert_eq!((&*files.addresses(GLOBAL).concat(), files.is_idle()), ("192.0.2.1", true));
-    let explanation = format!("{:?}", files.engine.explain(&OwnerName::parse(GLOBAL).expect("a name")));
+    let explanation = format!("{:?}", files.engine.inspect().explain(&OwnerName::parse(GLOBAL).expect("a name")));
     assert!(explanation.contains("no endpoint is ready (0 of 1)"), "{explanation}");
 }
 
@@ -102,7 +102,7 @@ fn an_ingress_has_its_tls_hosts_but_not_the_wildcard_of_its_certificate() {
     let tls = "spec: {tls: [{hosts: [A.example.com, b.example.com, '*.example.com']}], ";
     files.put("members/ohio/web.yaml", &ingress(&["a.example.com"], "192.0.2.1").replace("spec: {", tls));
     assert_eq!(files.addresses("b.example.com"), ["192.0.2.1"]);
-    assert_eq!(files.engine.record_keys().count(), 2);
+    assert_eq!(files.engine.inspect().record_ids().count(), 2);
     files.put("members/ohio/web.yaml", &ingress(&[], "192.0.2.1"));
     assert!(files.findings().contains("is labelled for publication, but has no host"), "{}", files.findings());
 }

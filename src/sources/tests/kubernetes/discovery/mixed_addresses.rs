@@ -40,7 +40,7 @@ fn a_host_leaves_the_private_address_out(#[values("Service", "Ingress")] kind: &
     assert_eq!(files.addresses(HOST), ["192.0.2.1"]);
     assert!(warnings(&files).contains(&left_out("paris")), "{}", files.findings());
     assert!(files.findings().contains("warning[wrong-object]"), "{}", files.findings());
-    let explanation = format!("{:?}", files.engine.explain(&HOST.parse().unwrap()));
+    let explanation = format!("{:?}", files.engine.inspect().explain(&HOST.parse().unwrap()));
     assert!(explanation.contains("leaves out the private addresses in cluster paris"), "{explanation}");
     put(&mut files, &format!("paris/{kind}/shop/web"), "192.0.2.2", "");
     assert_eq!(files.addresses(HOST), ["192.0.2.1", "192.0.2.2"]);
@@ -111,7 +111,7 @@ fn an_unresolved_host_name_is_an_error_only_if_no_address_is_left(
     }
     resolve(&mut files, "web.tail1234.ts.net", &[]);
     assert_eq!(severities(&files).first(), Some(&worst), "{}", files.findings());
-    let explanation = format!("{:?}", files.engine.explain(&HOST.parse().unwrap()));
+    let explanation = format!("{:?}", files.engine.inspect().explain(&HOST.parse().unwrap()));
     assert_eq!(explanation.contains("HostNameUnresolved"), worst == Severity::Error, "{explanation}");
 }
 

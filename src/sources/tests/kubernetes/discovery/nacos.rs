@@ -79,7 +79,7 @@ fn a_service_without_instances_has_no_names() {
     let mut files = Files::new(&[SourceKind::Nacos]);
     report(&mut files, "web", Some(vec![vm(1, 100)]));
     report(&mut files, "web", Some(Vec::new()));
-    assert_eq!((files.engine.record_keys().count(), files.findings()), (0, String::new()));
+    assert_eq!((files.engine.inspect().record_ids().count(), files.findings()), (0, String::new()));
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn a_target_resolves_to_its_load_balancer_in_the_same_cluster(#[case] route: Str
     let mut files = federation(&(route + &proxy("")), &[]);
     put_endpoint(&mut files, "alias", "CNAME", TARGET);
     assert_eq!((&*octets(&files), &*files.findings()), ("1 2", ""));
-    assert_eq!(files.engine.host_names().count(), 0);
+    assert_eq!(files.engine.inspect().host_names().count(), 0);
     set_ready(&mut files, "ohio", "web", false);
     assert_eq!(octets(&files), "2");
     set_ready(&mut files, "paris", "proxy", false);
@@ -92,7 +92,7 @@ fn a_target_is_resolved_in_each_view(#[case] annotation: &str, #[case] expected:
     let proxy = proxy(annotation).replace("[{ip:", "[{ip: 10.0.0.1}, {ip:");
     let files = federation(&(route(TARGET) + &proxy), &["private", "public"]);
     assert_eq!(in_each_view(&files), expected);
-    assert_eq!((files.engine.host_names().count(), &*files.findings()), (0, ""));
+    assert_eq!((files.engine.inspect().host_names().count(), &*files.findings()), (0, ""));
 }
 
 pub(super) fn in_each_view(files: &Files) -> Vec<String> {

@@ -2,11 +2,12 @@
 
 use mcdns_answer::clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates};
 use mcdns_dns::OwnerName;
-use mcdns_engine::SimulatedOutcome;
+use mcdns_engine::{Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
     discovery::{DiscoveryOptions, SourceKind},
 };
+use std::time::Duration;
 
 use super::fixture::{Files, slice};
 
@@ -67,7 +68,11 @@ fn federation() -> Files {
 
 fn explain(files: &Files, name: &str) -> String {
     let name = OwnerName::parse(name).expect("a name");
-    format!("{:?} {:?}", files.engine.explain(&name), files.engine.explain_traffic(&name, &ClientMap::default(), None))
+    format!(
+        "{:?} {:?}",
+        files.engine.inspect().explain(&name),
+        files.engine.inspect().explain_traffic(&name, &ClientMap::default(), None)
+    )
 }
 
 #[track_caller]
@@ -83,14 +88,14 @@ fn a_target_covers_the_hosts_of_its_workload_as_they_come_and_go() {
     put_policy(&mut files, "a", "Ingress web", PREFER_PARIS);
     assert_eq!((files.addresses("a.example.com"), files.addresses(GLOBAL).len()), (vec![PARIS.to_owned()], 2));
     let hosts = |files: &Files| {
-        let status = files.engine.policy_status(&NamespacedName::new("shop", "a")).expect("a policy");
-        status.records.iter().map(|one| format!("{:?}", one.target.parts())).collect::<Vec<_>>()
+        let status = files.engine.inspect().policy_health(&NamespacedName::new("shop", "a")).expect("a policy");
+        status.records.iter().map(|one| one.record.to_string()).collect::<Vec<_>>()
     };
     for (member, address) in [("ohio", OHIO), ("paris", PARIS)] {
         put_ingress(&mut files, member, "web", &["b.example.com"], address);
         put_ingress(&mut files, member, "web2", &["c.example.com"], address);
     }
-    assert_eq!(hosts(&files), [r#"("Ingress", "web", Some("b.example.com"))"#]);
+    assert_eq!(hosts(&files), ["Ingress shop/web (b.example.com)"]);
     assert_eq!(files.addresses("b.example.com"), [PARIS]);
     assert_eq!(files.addresses("c.example.com"), [OHIO, PARIS]);
     assert_eq!(files.findings(), "");
@@ -148,7 +153,7 @@ fn weights_follow_the_endpoints_of_the_exports() {
     put_policy(&mut files, "a", "Service web", "weights: {from: ReadyEndpoints}");
     files.put("members/paris/more.yaml", &slice("web", true).replace("web-1", "web-2").replace("10.0.0.1", "10.0.0.2"));
     let name = OwnerName::parse(GLOBAL).expect("a name");
-    let traffic = files.engine.explain_traffic(&name, &ClientMap::default(), None).expect("a policy");
+    let traffic = files.engine.inspect().explain_traffic(&name, &ClientMap::default(), None).expect("a policy");
     assert_eq!(traffic.pools.iter().map(|pool| pool.weight).collect::<Vec<_>>(), [Some(10), Some(20)]);
 
     files.remove("members/ohio/slice.yaml");
@@ -156,7 +161,8 @@ fn weights_follow_the_endpoints_of_the_exports() {
         &explain(&files, GLOBAL),
         &["no endpoints", "(labels: Service shop/web)", "global level of Service shop/web"],
     );
-    let simulation = files.engine.simulator().fail(&["paris".to_owned()], &[]).expect("a cluster");
+    let failure = Scenario::Fail { clusters: vec!["paris".to_owned()], regions: Vec::new() };
+    let simulation = Simulator::new(&files.engine).simulate(&failure, Duration::ZERO).expect("a cluster");
     let outcome = |name: &str| simulation.names.iter().find(|one| one.name.to_string() == name).map(|one| one.outcome);
     assert_eq!(outcome(GLOBAL), Some(SimulatedOutcome::NoHealthyTarget));
     assert_eq!(outcome("a.example.com"), Some(SimulatedOutcome::Moved));
@@ -244,9 +250,9 @@ fn each_workload_has_one_dnsendpoint_which_is_never_input() {
     for (index, name) in names.iter().enumerate() {
         let workload = WorkloadRef { kind: WorkloadKind::Ingress, name: NamespacedName::new("shop", name) };
         let endpoint = workload.endpoint_name();
-        let mut records = files.engine.records_in_endpoint(&endpoint);
-        records.retain(|key| *key != workload.record(Some("a.example.com")));
-        assert_eq!(records, [workload.record(Some(&format!("x{index}.example.com")))]);
+        let mut records = files.engine.inspect().records_written_to(&endpoint);
+        records.retain(|key| *key != mcdns_model::RecordId::of_workload(&workload, Some("a.example.com")));
+        assert_eq!(records, [mcdns_model::RecordId::of_workload(&workload, Some(&format!("x{index}.example.com")))]);
         // Loading a manifest with the generated name checks that an API server would accept that name.
         let text = format!(
             "{{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: DNSEndpoint,
@@ -261,7 +267,7 @@ fn each_workload_has_one_dnsendpoint_which_is_never_input() {
 #[test]
 fn a_region_without_coordinates_is_reported_where_proximity_needs_a_distance() {
     let warned = |files: &Files, options: &ClientOptions| {
-        let findings = files.engine.client_findings(options);
+        let findings = files.engine.inspect().diagnose_clients(options);
         findings.iter().filter_map(|finding| finding.message.split('`').nth(1)).collect::<Vec<_>>().join(" ")
     };
     let cidr = "198.51.100.0/24".parse().expect("a network");
@@ -276,7 +282,7 @@ fn a_region_without_coordinates_is_reported_where_proximity_needs_a_distance() {
     london.regions.insert("us".into(), Coordinates { latitude: 40.0, longitude: -83.0 });
     assert_eq!(warned(&files, &london), "eu");
     put_service(&mut files, "ohio", "");
-    files.wait(files.engine.options().grace_seconds);
+    files.wait(files.engine.facts().options().grace_seconds);
     assert_eq!(warned(&files, &london), "");
 }
 
@@ -292,7 +298,7 @@ fn a_name_that_passes_to_a_drained_workload_is_steered() {
         "{apiVersion: mcdns.io/v1alpha1, kind: Drain, metadata: {name: ohio, namespace: kube-federation-system},
           spec: {cluster: ohio}}",
     );
-    assert!(files.engine.snapshot().steering().is_empty());
+    assert!(files.engine.default_view().snapshot().steering().is_empty());
     files.put("host/record.yaml", &record.replace("a.example", "b.example"));
-    assert!(!files.engine.snapshot().steering().is_empty());
+    assert!(!files.engine.default_view().snapshot().steering().is_empty());
 }

@@ -155,8 +155,8 @@ fn a_chain_is_joined_from_a_report() {
     let mut reader = federation(&(inner(INGRESS, CLUSTER_IP) + &outer(INGRESS, "younger")), &[]);
     set_ready(&mut reader, "ohio", "web", false);
     reader.restart_without_origins();
-    let entry = |key| reader.engine.report_entry(&key).map(|entry| (key, entry));
-    let shard: Shard = reader.engine.exporters().into_iter().filter_map(entry).collect();
+    let entry = |key| reader.engine.facts().report_entry(&key).map(|entry| (key, entry));
+    let shard: Shard = reader.engine.facts().exporters().into_iter().filter_map(entry).collect();
     let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
     let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredIngress };
     let mut files = federation(PROXY, &[]);

@@ -233,7 +233,7 @@ fn a_location_leaves_only_for_one_that_includes_it(#[case] of_paris: &str, #[cas
     drain_ohio(&mut files);
     assert_eq!(sets(&files).contains("a=US:1"), !includes);
     assert_eq!([Severity::Error, Severity::Warning].map(|one| is_reported(&files, one)), [false, !includes]);
-    let report = files.engine.drain_report("ohio", Some(files.now)).expect("a drain");
+    let report = files.engine.inspect().report_drain("ohio", Some(files.now)).expect("a drain");
     assert_eq!(report.records.iter().any(|(_, effect)| effect.is_blocked()), !includes);
 
     cordon_ohio(&mut files);
@@ -440,8 +440,8 @@ fn the_annotations_apply_only_if_every_report_has_them(#[values(true, false)] is
     let mut reader = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (PARIS, "set-identifier=b aws-weight=0")]);
     reader.restart_without_origins();
     let mut shard = Shard::default();
-    for key in reader.engine.exporters() {
-        let Some(mut entry) = reader.engine.report_entry(&key) else { continue };
+    for key in reader.engine.facts().exporters() {
+        let Some(mut entry) = reader.engine.facts().report_entry(&key) else { continue };
         if let Entry::Exporter(exporter) = Arc::make_mut(&mut entry)
             && key.scope == Scope::Member("paris".into())
             && !is_reported

@@ -22,7 +22,8 @@ fn put(files: &mut Files, member: &str, objects: &str, target: &str) {
 
 /// Whether publishers leave the name unchanged, and queries for it fail instead of being denied.
 fn is_unsettled(files: &Files, name: &str) -> bool {
-    files.engine.unsettled_names().names.contains(&OwnerName::parse(name).expect("a name"))
+    let name = OwnerName::parse(name).expect("a name");
+    files.engine.default_view().unresolved_names().contains(&name)
 }
 
 #[rstest]
@@ -31,7 +32,7 @@ fn another_cluster_takes_over_after_the_grace_period(#[values(SERVICE, INGRESS)]
     files.put("members/ohio/objects.yaml", &objects.replace("{ip: 192.0.2.1}", ""));
     put(&mut files, "ohio", objects, NEW);
     resolve(&mut files, NEW, &[]);
-    files.wait(files.engine.options().grace_seconds - 1);
+    files.wait(files.engine.facts().options().grace_seconds - 1);
     assert_eq!((&*octets(&files), files.engine.next_deadline()), ("1 2", Some(files.now.plus_seconds(1))));
     files.wait(1);
     assert_eq!((&*octets(&files), is_unsettled(&files, HOST)), ("2", false));
@@ -51,10 +52,10 @@ fn the_last_load_balancer_stays_until(#[case] host: &str, #[case] addresses: &[&
     resolve(&mut files, NEW, &[]);
     files.wait(3600);
     assert_eq!((&*octets(&files), files.engine.next_deadline()), ("9", None));
-    assert_eq!(files.engine.host_names().map(|host| &**host).collect::<Vec<_>>(), [NEW, OLD]);
+    assert_eq!(files.engine.inspect().host_names().map(|host| &**host).collect::<Vec<_>>(), [NEW, OLD]);
     resolve(&mut files, host, addresses);
     assert_eq!((&*octets(&files), is_unsettled(&files, HOST)), (expected, expected.is_empty()));
-    assert_eq!(files.engine.host_names().count(), 1);
+    assert_eq!(files.engine.inspect().host_names().count(), 1);
 }
 
 #[test]

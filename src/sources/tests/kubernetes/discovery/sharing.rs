@@ -37,7 +37,13 @@ fn address(member: &str, balancer: &str) -> String {
 /// The IPv4 and IPv6 addresses of [`HOST`].
 pub(super) fn both_families(files: &Files) -> String {
     let name = OwnerName::parse(HOST).expect("a name");
-    let rrsets = files.engine.snapshot().zones().filter_map(|zone| zone.entry(&name)).flat_map(|entry| entry.rrsets);
+    let rrsets = files
+        .engine
+        .default_view()
+        .snapshot()
+        .zones()
+        .filter_map(|zone| zone.entry(&name))
+        .flat_map(|entry| entry.rrsets);
     let mut addresses = Vec::new();
     for rrset in rrsets {
         addresses.extend(rrset.data().iter().map(|data| display_rdata(rrset.record_type, data)));
@@ -189,7 +195,10 @@ fn backends_are_pooled_and_each_service_counts_once(#[values("HTTPRoute", "Ingre
     shared.expect("1: 10%, 2: 90%", "");
 
     let drain = Drain { namespaces: vec!["blog".into()], ..Drain::new("ohio".into()) };
-    assert_eq!(shared.files.engine.simulator().simulate_drain(&"ohio".into(), &drain).names.len(), 1);
+    assert_eq!(
+        mcdns_engine::Simulator::new(&shared.files.engine).simulate_drain(&"ohio".into(), &drain).names.len(),
+        1
+    );
     shared.drain("cluster: ohio, namespaces: [blog]");
     assert_eq!(answers(&shared.files, HOST, 1), "2");
 }
@@ -412,14 +421,18 @@ fn a_drain_uses_the_policy_of_the_host(#[case] drain: &str, #[case] expected: &s
 fn the_dnsendpoint_of_a_former_owner_follows_the_host_while_a_list_is_unknown() {
     let (mut shared, name) = (with_two_objects("HTTPRoute", &MEMBERS), "mcdns.httproute.shop.docs");
     let engine = &mut shared.files.engine;
-    let mut published = engine.endpoints_of(&engine.records_written_to(name)[0]).expect("a record");
+    let mut published =
+        engine.default_view().endpoints_of(&engine.inspect().records_written_to(name)[0]).expect("a record");
     published[0].targets.push("192.0.2.3".to_owned());
     let unknown = [ListId { scope: Scope::Member("paris".into()), kind: ResourceKind::GrpcRoute }].into();
     engine.substitute(Substitution { unknown, ..Substitution::default() });
     shared.policy("shop/web", "");
     shared.pods("shop/web", [0, 1]);
-    assert!(shared.files.engine.amends_endpoint(name));
-    assert_eq!(shared.files.engine.amend_endpoint(name, &published)[0].targets, ["192.0.2.2", "192.0.2.3"]);
+    assert!(shared.files.engine.default_view().amends_endpoint(name));
+    assert_eq!(
+        shared.files.engine.default_view().amend_endpoint(name, &published)[0].targets,
+        ["192.0.2.2", "192.0.2.3"]
+    );
 }
 
 #[rstest]
@@ -469,7 +482,7 @@ proptest! {
             change(&mut rebuilt, key, value);
         }
         let Files { engine, now, .. } = &mut rebuilt.files;
-        engine.replace_options(engine.options().clone(), Some(*now));
+        engine.replace_options(engine.facts().options().clone(), Some(*now));
         prop_assert_eq!(incremental.files.addresses(HOST), rebuilt.files.addresses(HOST));
         prop_assert_eq!(incremental.files.findings(), rebuilt.files.findings());
     }

@@ -61,7 +61,7 @@ async fn no_ready_pod(clusters: Clusters) {
     for mut observer in [running, clusters.start().await] {
         until_problem(&mut observer, "no endpoint is ready").await;
         let name = OwnerName::parse(&clusters.name("web")).expect("a name");
-        let explanation = format!("{:?}", observer.engine.explain(&name));
+        let explanation = format!("{:?}", observer.engine.inspect().explain(&name));
         let is_route = mcdns_model::discovery::SourceKind::ROUTES.contains(&clusters.fixture.source);
         assert!(
             explanation.contains(if is_route { "0 of 2 backend endpoints" } else { "no endpoint is ready (0 of 2)" }),

@@ -181,7 +181,7 @@ fn each_view_fails_over_and_back_by_itself() {
         "healthCheck: {protocol: TCP, port: 80}, failover: {tiers: [{clusters: [ohio]}], failbackDelay: 60s}",
     );
     let fail = |files: &mut Files, failing: &str| {
-        let results = files.engine.probe_results().map(|(probe, _)| {
+        let results = files.engine.traffic().probe_results().map(|(probe, _)| {
             let fails = probe.address.to_string() == failing;
             (probe.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
         });
@@ -190,7 +190,7 @@ fn each_view_fails_over_and_back_by_itself() {
     fail(&mut files, "");
     fail(&mut files, "192.0.2.1");
     assert_eq!(at(&files, GLOBAL), ["10.0.0.1", "192.0.2.2"]);
-    let report = files.engine.report_policy(&NamespacedName::new("shop", "web")).expect("a policy");
+    let report = files.engine.inspect().report_policy(&NamespacedName::new("shop", "web")).expect("a policy");
     assert!(report.conditions[3].message.contains("traffic goes to paris (view public)"), "{report:?}");
     fail(&mut files, "");
     assert_eq!(at(&files, GLOBAL), ["10.0.0.1", "192.0.2.2"]);
@@ -207,7 +207,7 @@ fn a_drain_is_blocked_by_the_last_pool_of_one_view() {
     put_host(&mut files, "mcdns.io", "Drain", "", "cluster: ohio");
     let phase = |files: &mut Files| {
         (0..5).for_each(|_| files.wait(600));
-        files.engine.report_drain("web", Some(files.now)).expect("a drain").conditions[1].reason
+        files.engine.inspect().report_drain("web", Some(files.now)).expect("a drain").conditions[1].reason
     };
     assert_eq!(phase(&mut files), "Blocked");
     assert_eq!(at(&files, GLOBAL), ["10.0.0.2", "192.0.2.1"]);
@@ -228,7 +228,8 @@ fn record_objects_and_endpoints_follow_addresses_and_their_own_annotation() {
         assert_eq!([at(&files, GLOBAL), at(&files, HOST)], [["10.0.0.1", public]; 2]);
         assert_finding(&files, "does not confine the names of ServiceDNSRecord shop/web", view.is_empty());
     }
-    let status = files.engine.status_of(&RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web")));
+    let status =
+        files.engine.inspect().status_of(&RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web")));
     assert_eq!(status.expect("a status").conditions[3].message, "1 address in 1 cluster (view internal)");
 }
 

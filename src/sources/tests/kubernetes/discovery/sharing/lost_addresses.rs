@@ -67,7 +67,7 @@ fn an_object_stays_public_while_its_only_public_cluster_has_no_address(
     put(&mut files, "ohio", (kind, "new"), "");
     files.wait(AFTER_GRACE);
     expect(&files, "", LOST);
-    let explained = format!("{:?}", files.engine.explain(&OwnerName::parse(HOST).expect("a name")));
+    let explained = format!("{:?}", files.engine.inspect().explain(&OwnerName::parse(HOST).expect("a name")));
     assert!(explained.contains("the public host name leaves out the private addresses"), "{explained}");
     put(&mut files, "ohio", (kind, "new"), "10.0.0.1");
     expect(&files, "10.0.0.1 10.0.0.2", "");
@@ -77,7 +77,7 @@ fn an_object_stays_public_while_its_only_public_cluster_has_no_address(
 fn a_policy_that_names_both_objects_leaves_the_name_with_the_public_one() {
     let mut files = with_both_objects();
     name_in_policy(&mut files, [("Service", "former"), PUBLIC]);
-    let explained = format!("{:?}", files.engine.explain(&OwnerName::parse(HOST).expect("a name")));
+    let explained = format!("{:?}", files.engine.inspect().explain(&OwnerName::parse(HOST).expect("a name")));
     assert!(explained.contains("Service shop/former (www.example.com) shares this name"), "{explained}");
 }
 

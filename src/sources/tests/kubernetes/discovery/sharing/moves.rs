@@ -93,7 +93,7 @@ fn a_load_balancer_that_does_not_resolve_cannot_serve() {
     put(&mut files, "ohio", former, "former.lb.test");
     put(&mut files, "ohio", new, "new.lb.test");
     name_in_policy(&mut files, [former, new]);
-    assert_eq!(files.engine.host_names().count(), 2);
+    assert_eq!(files.engine.inspect().host_names().count(), 2);
     resolve(&mut files, "former.lb.test", &[]);
     resolve(&mut files, "new.lb.test", &["192.0.2.11"]);
     assert_eq!(files.addresses(HOST), ["192.0.2.11"]);

@@ -1,11 +1,12 @@
-//! The successors must sort and round-trip exactly like the released forms, which are also the stored ones.
+//! The types of the program must sort like their stored forms, and survive being stored.
 
 use proptest::prelude::*;
+use serde_json::json;
 
-use super::*;
+use super::v1::{self, Extension, Fact, RecordKey};
 use crate::{
-    EndpointEntry, EndpointFamily, EndpointId, ForeignRrset, NamespacedName, RecordId, RecordKey, RecordKind,
-    Requester, Resource, ResourceKind, Scope, WorkloadKind, stored,
+    EndpointEntry, EndpointFamily, EndpointId, ForeignRrset, NamespacedName, RecordId, RecordKind, Requester, Resource,
+    ResourceKind, Scope, WorkloadKind, stored,
     traffic::{Drain, Policy},
 };
 
@@ -15,7 +16,7 @@ fn name() -> impl Strategy<Value = NamespacedName> {
 }
 
 fn record() -> impl Strategy<Value = RecordId> {
-    let workload = (prop::sample::select(WorkloadKind::KNOWN), prop::option::of("[*a/@]{0,2}"));
+    let workload = (prop::sample::select(WorkloadKind::ALL), prop::option::of("[*a/@]{0,2}"));
     let requester = prop_oneof![
         prop::sample::select(&[RecordKind::Service, RecordKind::Ingress][..]).prop_map(Requester::Object),
         workload.prop_map(|(kind, host)| Requester::Workload { kind, host: host.map(Into::into) }),
@@ -44,7 +45,7 @@ proptest! {
 
     #[test]
     fn endpoints_keep_their_order_and_their_family(one in endpoint(), other in endpoint()) {
-        let [key, other_key] = [&one, &other].map(|id| ObjectKey::from(&id.key()));
+        let [key, other_key] = [&one, &other].map(|id| v1::ObjectKey::from(&id.key()));
         prop_assert_eq!(one.cmp(&other), key.cmp(&other_key));
         prop_assert_eq!(crate::ObjectKey::from(&key), one.key());
     }
@@ -63,9 +64,10 @@ fn a_dns_endpoint_cannot_pose_as_an_envelope() {
 fn an_envelope_of_a_later_release_is_stored_again_unchanged() {
     let targets = vec![r#"{"Later":1}"#.to_owned()];
     let envelope = ForeignRrset { record_type: "mcdns extension".to_owned(), targets, ..ForeignRrset::default() };
-    let object = Some(Object::new(Fact::ForeignRrsets(vec![envelope])).into());
-    let stored = Observation { key: ExtensionKind::Gateway.host_key("shop", "web"), object };
-    assert_eq!(Observation::from(&through_json(&(&stored).into())), stored);
+    let key = v1::ObjectKey::from(&crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"));
+    let stored = json!({"key": key, "object": {"fact": Fact::ForeignRrsets(vec![envelope])}});
+    let opened: crate::Observation = serde_json::from_value(stored.clone()).unwrap();
+    assert_eq!(json!(opened), stored);
 }
 
 #[test]
@@ -84,7 +86,7 @@ fn retrying_check(millis: u64) -> std::sync::Arc<crate::traffic::CheckPolicy> {
 }
 
 #[test]
-fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
+fn fields_that_the_first_format_lacks_are_stored() {
     let health_check = Some(retrying_check(300));
     let when_none = Some(crate::traffic::WhenNone::Deny);
     let readiness = crate::traffic::ReadinessPolicy { min_endpoints: std::num::NonZeroU32::new(3), when_none };
@@ -110,17 +112,15 @@ fn fields_that_the_released_form_lacks_are_stored_and_ignored_by_a_rollback() {
             Some(crate::Object { ttl, allows_unready: ttl.is_some(), views, ..crate::Object::new(resource) }.into());
         let observation = crate::Observation { key: crate::ObjectKey::host(kind, "shop", "web"), object };
         assert_eq!(through_json(&observation), observation);
-        let released: Observation = serde_json::from_str(&serde_json::to_string(&observation).unwrap()).unwrap();
-        assert_eq!(released, Observation::from(&observation));
     }
 }
 
 /// Linked sites compare hashes of this form.
 #[test]
 fn a_policy_without_newer_fields_is_stored_in_the_released_form() {
-    let object = Some(crate::Object::new(Resource::TrafficPolicy(Policy::default().into())).into());
-    let policy = crate::Observation { key: crate::ObjectKey::host(ResourceKind::TrafficPolicy, "shop", "web"), object };
-    assert_eq!(serde_json::json!(policy), serde_json::json!(Observation::from(&policy)));
+    let resource = Resource::TrafficPolicy(Policy::default().into());
+    let fact = Fact::from(&resource);
+    assert_eq!(json!(stored::StoredObject::from(&crate::Object::new(resource))), json!({"fact": fact}));
 }
 
 #[test]

@@ -1,9 +1,6 @@
-//! The current types of a TrafficPolicy, and the newer fields in the status of a Drain. They are not part of the stable
-//! API.
+//! The spec and the status of a TrafficPolicy, and the last valid version of a policy or a Drain.
 //!
-//! The types that earlier versions of this crate published (the *released* types, in `compat` and `traffic`) cannot
-//! gain fields. The types here replace them, or add fields beside them. A *verdict* says whether an address passes its
-//! health check.
+//! A *verdict* says whether an address passes its health check.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -293,7 +290,7 @@ pub struct TierStatus {
     pub recovering_tiers: Vec<RecoveringTier>,
 }
 
-/// The part of the status of a TrafficPolicy or a Drain that is written beside the released fields.
+/// The part of the status of a TrafficPolicy or a Drain that keeps its last valid version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LastValidStatus {

@@ -1,4 +1,4 @@
-//! Items that the crates of mcdns share. They are not a stable API.
+//! What a state directory holds when it is opened.
 
 use std::{collections::BTreeMap, sync::Arc};
 
