@@ -1,8 +1,8 @@
 //! The setting `findings.accept`: warnings that the operator has acknowledged, which are downgraded to information.
 
-use mcdns_model::check::{Diagnostic, Reason, Severity, nearest};
+use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason, Severity, nearest};
 
-use super::{Settings, layers::Layers, parse::ParseError, schema};
+use super::{Settings, layers::Layers, schema};
 
 /// An entry of `findings.accept`.
 #[derive(Debug, Clone)]
@@ -37,13 +37,23 @@ impl Settings {
     }
 }
 
-pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<AcceptedWarning> {
+pub(super) fn read(
+    layers: &mut Layers<'_>,
+    section: &schema::Findings,
+    warnings: &mut Vec<Finding>,
+) -> Vec<AcceptedWarning> {
     let mut accepted = Vec::new();
     for entry in section.accept.iter() {
         if !layers.has(&entry.code) {
             layers.refuse(&entry.code, "is missing", "write the code or the reason of a warning: code: no-standby");
         }
-        let Some(reason) = layers.parse_with(&entry.code, parse_reason) else { continue };
+        let Some(code) = layers.parse_with(&entry.code, |text| Ok(text.to_owned())) else { continue };
+        // A release can remove a finding, and its entry must not keep the server from starting.
+        let Some(reason) = Reason::parse(&code) else {
+            let warning = unknown_code(&code).field(layers.path(&entry.code));
+            warnings.push(layers.origin(&entry.code).place(warning));
+            continue;
+        };
         layers.row(&entry.code, reason.as_str().to_owned());
         let subject = layers.file_value(&entry.subject).unwrap_or_else(|| "*".to_owned());
         // Only a trailing `*` is a pattern. `(*.` is allowed too, because a finding's subject may have a wildcard host
@@ -56,14 +66,14 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Findings) -> Vec<A
     accepted
 }
 
-fn parse_reason(text: &str) -> Result<Reason, ParseError> {
-    Reason::parse(text).ok_or_else(|| {
-        let help = match nearest(text, Reason::listed().map(Reason::as_str)) {
-            Some(known) => format!("did you mean `{known}`?"),
-            None => "`mcdns findings -o json` shows the code and the reason of each finding".to_owned(),
-        };
-        ParseError { message: "is neither the code nor the reason of a finding".to_owned(), help }
-    })
+fn unknown_code(code: &str) -> Finding {
+    let help = match nearest(code, Reason::listed().map(Reason::as_str)) {
+        Some(known) => format!("did you mean `{known}`?"),
+        None => "remove the entry; `mcdns findings -o json` shows the code and the reason of each finding".to_owned(),
+    };
+    let message = "is neither the code nor the reason of a finding, so the entry has no effect";
+    let finding = Finding::new(FindingCode::RefusedSetting, message).help(help);
+    Finding { severity: Severity::Warning, ..finding }
 }
 
 #[cfg(test)]

@@ -588,7 +588,7 @@ impl Settings {
             ),
             admin_access: admin::read(layers, &document.admin),
             history: read_history(layers, &document.history),
-            accepted_warnings: accept::read(layers, &document.findings),
+            accepted_warnings: accept::read(layers, &document.findings, &mut warnings),
             log_format: layers.value_or_flag(&log.format, LineFormat::Text, flag("--log-format", flags.log_format)),
             log_level: layers.value(&log.level, "info").map(str::to_owned),
             tracing: traces::read(layers, &document.tracing),

@@ -104,7 +104,17 @@ fn the_outage_of_a_workload_concerns_only_its_namespace() {
 }
 
 #[rstest]
-#[case("{code: no-stanby}", "did you mean `no-standby`?")]
+#[case("no-stanby", "did you mean `no-standby`?")]
+#[case("field-unknown-at-site", "remove the entry")]
+fn an_acceptance_of_an_unknown_code_is_a_warning(#[case] code: &str, #[case] help: &str) {
+    let scratch = Scratch::new();
+    let file = scratch.path("settings.yaml");
+    fs::write(&file, format!("version: 1\nfindings: {{accept: [{{code: {code}}}]}}")).expect("a file");
+    let stderr = run(&["settings", "--settings", text(&file)]).expect_code(0).stderr;
+    assert!(stderr.contains("warning[refused-setting]") && stderr.contains(help), "{stderr}");
+}
+
+#[rstest]
 #[case("{subject: Service a/b}", "code: is missing")]
 #[case("{code: no-standby, subject: 'Service */b'}", "has a * before its end")]
 fn an_acceptance_that_cannot_match_is_refused(#[case] entry: &str, #[case] error: &str) {
