@@ -14,7 +14,7 @@ use mcdns_model::{
     collections::SortedMap,
     report::SiteReport,
     site::{SiteName, StatementKey, Statements},
-    traffic::{AddedField, Policy, failback::FailbackReport},
+    traffic::failback::FailbackReport,
 };
 
 use crate::{EngineChanges, Roster};
@@ -58,13 +58,7 @@ impl SharedFailbacks {
             contacts.servers.insert(site.clone(), publishers.unwrap_or_default());
             contacts.has_unread_server |= peer.header().is_none_or(|header| !header.is_complete);
             let Some(header) = peer.header() else { continue };
-            if header.policy_schema < Some(Policy::SCHEMA) {
-                contacts.outdated.insert(site.clone(), header.policy_schema);
-            }
-            // A release without manual failback makes no failback statements. After a
-            // rollback to it, old statements may remain, because a report is stored in pieces and only changed pieces
-            // are rewritten. Such a site therefore does not count as in contact.
-            if AddedField::Failback.is_in(header.policy_schema) && peer.is_in_contact() && header.is_complete {
+            if peer.is_in_contact() && header.is_complete {
                 contacts.in_contact.insert(site.clone());
             }
         }

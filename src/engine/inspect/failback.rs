@@ -8,7 +8,7 @@ use mcdns_model::{
     check::{Diagnostic, Reason, Severity},
     collections::CollectBTree as _,
     traffic::{
-        AddedField, Failback, Policy,
+        Failback, Policy,
         failback::{Pin, PinEffect, PinStatus},
     },
 };
@@ -262,31 +262,6 @@ impl<'a> Inspector<'a> {
         } else {
             format!("run `mcdns failback {} -n {}`", policy.name, policy.namespace)
         }
-    }
-
-    /// Warns of the linked sites with the oldest release, about the oldest field of the policy that it lacks.
-    pub(super) fn outdated_site_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
-        let outdated = &self.traffic.failbacks().sites().outdated;
-        let oldest = outdated.values().min()?;
-        if self.facts.policy_object(name)?.origin.is_some() {
-            return None;
-        }
-        let is_manual = policy.failover.failback == Failback::Manual;
-        let effect_without = |field: AddedField| match field {
-            AddedField::Failback => is_manual.then_some("fails back by itself"),
-            AddedField::Resume => None,
-            AddedField::ClientRules => (!policy.client_rules.is_empty()).then_some("gives every client all pools"),
-            AddedField::Pin => is_manual.then_some(
-                "can refuse a person's pin; it also ignores any pin while the pinned object or the policy is missing",
-            ),
-        };
-        let mut unknown = AddedField::ALL.iter().filter(|field| !field.is_in(*oldest));
-        let (field, effect) = unknown.find_map(|field| Some((field.path(), effect_without(*field)?)))?;
-        let sites =
-            outdated.iter().filter(|(_, schema)| *schema == oldest).map(|(site, _)| site.clone()).collect_btree();
-        let message = format!("site {} runs a release without this field, and {effect}", list(&sites));
-        let finding = Diagnostic::new(Reason::FieldUnknownAtSite, message).field(field);
-        Some(finding.with_severity(Severity::Warning).help("upgrade mcdns and its CRDs at every site"))
     }
 }
 

@@ -274,7 +274,6 @@ impl Inspector<'_> {
         findings.extend(self.unmatched_references(policy));
         findings.extend(self.client_rule_findings(name, policy));
         findings.extend(self.ignored_pin_finding(name, policy).map(|finding| ("PinIgnored", finding)));
-        findings.extend(self.outdated_site_finding(name, policy).map(|finding| ("SiteOutdated", finding)));
         for (index, target) in policy.external_targets.iter().enumerate() {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
             if self.facts.clusters().states.contains_key(&target.name) {

@@ -225,8 +225,6 @@ reasons! {
         CountriesUnknown = "countries-unknown",
         /// The networks of a client rule cover a whole address family, so they override all countries and continents.
         CatchAllRule = "catch-all-rule",
-        /// A linked site runs a release that ignores a field of a policy.
-        FieldUnknownAtSite = "field-unknown-at-site",
         /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
         FamilyOnlyInStandby = "family-only-in-standby",
         /// The objects of a name have both public and private addresses, and no view separates them.

@@ -17,7 +17,7 @@ use crate::{
     WorkloadRef,
     collections::SortedMap,
     stored::StoredObject,
-    traffic::{ClientRules, HealthView, RecordHealth},
+    traffic::{HealthView, RecordHealth},
     zone_serial::HexDigest,
 };
 
@@ -79,14 +79,6 @@ pub struct ObjectStatement {
     /// until that site has a newer copy, even if the site is unlinked.
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     pub defeats: SortedMap<SiteName, Stamp>,
-    /// A policy keeps `failback: Manual` at this site, although its only copies are at sites whose release lacks the
-    /// field.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub keeps_manual_failback: bool,
-    /// The `clientRules` that a policy keeps at this site, although its only copies are at sites whose release lacks
-    /// the field.
-    #[serde(skip_serializing_if = "ClientRules::is_empty")]
-    pub kept_client_rules: ClientRules,
 }
 
 /// The copy of an object at one site.

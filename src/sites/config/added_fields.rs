@@ -1,17 +1,14 @@
-//! Keeps `failback: Manual` and `clientRules` when the winning copy of a policy comes from an mcdns release that does
-//! not know these fields.
+//! Keeps `failback: Manual` and `clientRules` when the winning copy of a policy was stamped by an mcdns release that
+//! did not know these fields.
 //!
-//! Teams apply the same manifest at every linked site, and the newest of these copies wins. A site that runs an older
-//! release drops the fields, and its copy may be the newest.
+//! Teams apply the same manifest at every linked site, and the newest of these copies wins. An older release has dropped
+//! the fields from its copy, which may be the newest. The stamp of that copy stays when its site is upgraded.
 
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
 use mcdns_model::{
     Resource,
-    site::{
-        SiteName,
-        config::{ObjectStatement, SiteCopy},
-    },
+    site::{SiteName, config::SiteCopy},
     traffic::{AddedField, ClientRules, Failback},
 };
 
@@ -20,12 +17,12 @@ use super::precedence::Copies;
 /// The values of the fields that route traffic and that older releases lack.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct AddedFields {
-    pub(super) is_manual: bool,
-    pub(super) client_rules: ClientRules,
+    is_manual: bool,
+    client_rules: ClientRules,
 }
 
 /// Returns the fields of [`AddedFields`] that a release with this schema lacks.
-pub(super) fn lacking(schema: Option<u32>) -> impl Iterator<Item = AddedField> {
+fn lacking(schema: Option<u32>) -> impl Iterator<Item = AddedField> {
     let is_kept = |field: &AddedField| match field {
         AddedField::Failback | AddedField::ClientRules => true,
         // These are requests, whose results the sites share in other statements.
@@ -46,16 +43,8 @@ impl AddedFields {
     pub(super) fn of(resource: &Resource) -> Option<Self> {
         let Resource::TrafficPolicy(policy) = resource else { return None };
         let is_manual = policy.failover.failback == Failback::Manual;
-        Self { is_manual, client_rules: policy.client_rules.clone() }.if_set()
-    }
-
-    /// Returns the last known values of the fields, which a site repeats in its report when no copy has them any more.
-    pub(super) fn kept_in(statement: &ObjectStatement) -> Option<Self> {
-        Self { is_manual: statement.keeps_manual_failback, client_rules: statement.kept_client_rules.clone() }.if_set()
-    }
-
-    fn if_set(self) -> Option<Self> {
-        (self != Self::default()).then_some(self)
+        let fields = Self { is_manual, client_rules: policy.client_rules.clone() };
+        (fields != Self::default()).then_some(fields)
     }
 
     /// Returns `copy` with those of the fields that its release lacks. `failback: Manual` cannot be combined with a

@@ -24,7 +24,7 @@ use mcdns_model::{
 
 use super::{
     LinkState, SiteContext,
-    added_fields::{AddedFields, lacking, newest_with_fields},
+    added_fields::{AddedFields, newest_with_fields},
     conflict::{Conflict, Fallback},
     precedence::{self, Copies},
     tombstones::{self, Tombstones},
@@ -116,8 +116,6 @@ struct MissingFields<'a> {
     /// The site that the values come from.
     source: &'a SiteName,
     fields: AddedFields,
-    /// Otherwise this site's statement must keep them.
-    is_in_a_copy: bool,
 }
 
 impl SharedObject {
@@ -199,20 +197,12 @@ impl SharedObject {
 
         let applied = links.precedence.winner_at(&links.name, &copies);
         let fallback = self.track_fallback(applied, &copies, fallback, context, now);
-        let current = engine.guard().existing_object(key);
-        let missing = applied.and_then(|applied| self.missing_fields(applied, &copies, links, current));
+        let missing = applied.and_then(|applied| missing_fields(applied, &copies, links));
         let effective = applied.map(|(site, copy)| {
             applied_content(site, copy, own.as_ref(), missing.as_ref(), local).created_at(known.created)
         });
 
-        let kept = missing.filter(|missing| !missing.is_in_a_copy).map(|missing| missing.fields).unwrap_or_default();
-        let statement = ObjectStatement {
-            copy: own,
-            defeats: tombstones,
-            keeps_manual_failback: kept.is_manual,
-            kept_client_rules: kept.client_rules,
-        };
-        self.set_statement(statement, links);
+        self.set_statement(ObjectStatement { copy: own, defeats: tombstones }, links);
         let failovers = effective.as_ref().map(|own| foreign_failovers(own, &copies, links)).unwrap_or_default();
         Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, failovers, due }
     }
@@ -318,37 +308,6 @@ impl SharedObject {
     /// Sets the statement for the next report. It is empty unless this site is a linked server.
     fn set_statement(&mut self, statement: ObjectStatement, links: &LinkState) {
         self.statement = if links.is_server { statement.into() } else { Arc::default() };
-    }
-
-    /// If the winning copy comes from a release that does not know the [`AddedFields`], returns the values to add to it
-    /// and the site that they come from. `current` is the object that the engine has.
-    fn missing_fields<'a>(
-        &self,
-        (site, copy): (&'a SiteName, &SiteCopy),
-        copies: &'a Copies,
-        links: &LinkState,
-        current: Option<&Arc<Object>>,
-    ) -> Option<MissingFields<'a>> {
-        let has_all_fields = lacking(copy.stamp.schema).next().is_none();
-        if has_all_fields || *site == links.name && links.precedence.is_preferred(site, copy) {
-            return None;
-        }
-        if let Some((source, copy)) = newest_with_fields(copies, copy) {
-            return Some(MissingFields {
-                source,
-                fields: AddedFields::of(&copy.content.object.resource)?,
-                is_in_a_copy: true,
-            });
-        }
-        // No copy has the fields. Keep their last known values only if the winner's site runs an older release, as
-        // after a rollback.
-        if !links.precedence.outdated.contains(site) {
-            return None;
-        }
-        let in_force = current.and_then(|object| AddedFields::of(&object.resource));
-        let fields =
-            in_force.or_else(|| self.reported.values().find_map(|statement| AddedFields::kept_in(statement)))?;
-        Some(MissingFields { source: site, fields, is_in_a_copy: false })
     }
 
     /// Whether the local copy is known to be absent, rather than unread.
@@ -473,6 +432,21 @@ fn estimate_version(local: &Object, earlier: Option<&SiteCopy>, yields: bool, no
         None if yields => -now.0,
         None => local.created.map_or(0, |created| created.0),
     }
+}
+
+/// If the winning copy was stamped by a release that did not know the [`AddedFields`], returns the values to add to it
+/// and the site that they come from.
+fn missing_fields<'a>(
+    (site, winner): (&SiteName, &SiteCopy),
+    copies: &'a Copies,
+    links: &LinkState,
+) -> Option<MissingFields<'a>> {
+    if *site == links.name && links.precedence.is_preferred(site, winner) {
+        return None;
+    }
+    let (source, copy) = newest_with_fields(copies, winner)?;
+    let fields = AddedFields::of(&copy.content.object.resource)?;
+    Some(MissingFields { source, fields })
 }
 
 /// Builds the object for the engine from the `copy` of `site`, with any fields that it lacks. If the local copy (`own`)

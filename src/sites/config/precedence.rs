@@ -38,8 +38,6 @@ pub(super) struct Precedence {
     pub(super) read: BTreeSet<SiteName>,
     /// The servers with `site.copies: own`.
     pub(super) prefer_own: BTreeSet<SiteName>,
-    /// The other servers whose mcdns release is too old to know all fields of a TrafficPolicy.
-    pub(super) outdated: BTreeSet<SiteName>,
 }
 
 impl Precedence {
@@ -51,9 +49,6 @@ impl Precedence {
             }
             if header.prefers_own_copies {
                 this.prefer_own.insert(site.clone());
-            }
-            if super::added_fields::lacking(header.policy_schema).next().is_some() {
-                this.outdated.insert(site.clone());
             }
         }
         this

@@ -51,8 +51,6 @@ pub struct SiteContacts {
     pub servers: SortedMap<SiteName, BTreeSet<String>>,
     /// Whether the report of another server is missing or incomplete.
     pub has_unread_server: bool,
-    /// The other servers that run an older release, each with its `Policy::SCHEMA`.
-    pub outdated: SortedMap<SiteName, Option<u32>>,
 }
 
 /// For each policy, the linked servers at which other tiers or another `failback` are in force, as last reported, each
@@ -245,9 +243,6 @@ impl Traffic {
     pub(crate) fn set_site_contacts(&mut self, sites: SiteContacts) -> bool {
         if self.failbacks.sites == sites {
             return false;
-        }
-        if self.failbacks.sites.outdated != sites.outdated {
-            self.review_policies_with_added_fields();
         }
         self.failbacks.sites = sites;
         self.failbacks.outdate_all()

@@ -1,4 +1,4 @@
-//! Copies of a policy at sites whose release lacks `failback` and `clientRules`.
+//! Copies of a policy that were stamped by a release without `failback` and `clientRules`.
 
 use mcdns_model::traffic::{ClientRule, ClientRules, Failback, FailoverPolicy, Policy, failback::PinRequest};
 
@@ -21,9 +21,6 @@ fn apply(server: &mut Server, policy: Policy) {
 
 /// Gives the old site a copy as release 660c9e76 stamps it, with the highest version.
 fn apply_at_old_site(servers: &mut [Server; 3], ttl: u32) {
-    for server in &mut *servers {
-        server.links.precedence.outdated.insert(NAMES[OLD].into());
-    }
     let old = &mut servers[OLD];
     old.clock += 1_000_000;
     let object =
@@ -48,7 +45,6 @@ fn a_newer_copy_from_an_old_release_changes_other_fields_but_keeps_a_manual_fail
 
     // An upgrade of that site is no edit.
     for server in &mut servers {
-        server.links.precedence.outdated.clear();
         server.restart(false);
     }
     assert_eq!(servers.each_ref().map(in_force), [(Failback::Manual, Some(20)); 3]);
@@ -58,28 +54,16 @@ fn a_newer_copy_from_an_old_release_changes_other_fields_but_keeps_a_manual_fail
 }
 
 #[test]
-fn a_rollback_of_the_only_site_with_a_copy_keeps_a_manual_failback_at_the_others() {
-    let mut servers = linked();
-    apply(&mut servers[OLD], policy(Failback::Manual, 10));
-    settle(&mut servers, &ALL);
-    apply_at_old_site(&mut servers, 10);
-    servers[0].restart(false);
-    assert_eq!(in_force(&servers[0]), (Failback::Manual, Some(10)));
-}
-
-#[test]
-fn client_rules_survive_a_newer_copy_from_an_old_release_and_a_rollback() {
+fn client_rules_survive_a_newer_copy_from_an_old_release() {
     let client_rules = ClientRules::from(vec![ClientRule { name: "europe".into(), ..ClientRule::default() }]);
-    for author in [0, OLD] {
-        let mut servers = linked();
-        apply(&mut servers[author], Policy { client_rules: client_rules.clone(), ..policy(Failback::Automatic, 10) });
-        settle(&mut servers, &ALL);
-        apply_at_old_site(&mut servers, 20);
-        servers[2].restart(false);
-        for server in [&servers[0], &servers[2]] {
-            let policy = server.engine.facts().policy(&policy_key().namespaced_name()).unwrap();
-            assert_eq!((&policy.client_rules, policy.ttl), (&client_rules, Some(20)), "written at site {author}");
-        }
+    let mut servers = linked();
+    apply(&mut servers[0], Policy { client_rules: client_rules.clone(), ..policy(Failback::Automatic, 10) });
+    settle(&mut servers, &ALL);
+    apply_at_old_site(&mut servers, 20);
+    servers[2].restart(false);
+    for server in [&servers[0], &servers[2]] {
+        let policy = server.engine.facts().policy(&policy_key().namespaced_name()).unwrap();
+        assert_eq!((&policy.client_rules, policy.ttl), (&client_rules, Some(20)));
     }
 }
 

@@ -60,7 +60,7 @@ fn losses_that_an_older_release_has_recorded_are_read_and_ignored() {
         let content = Content { key: key("web"), object: object.clone(), rules: None }.normalized();
         let defeats = [("ohio".into(), stamp.clone())].into();
         let copy = Some(SiteCopy { content, stamp: stamp.clone() });
-        let statement = ObjectStatement { copy, defeats, ..ObjectStatement::default() };
+        let statement = ObjectStatement { copy, defeats };
         let report = [(Key::Object(key("web")), Statement::Object(statement.into()))].into();
         servers[0].host.insert(key("web"), object.with_stamp(stamp).into());
         for server in &mut servers {
