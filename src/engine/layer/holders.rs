@@ -55,8 +55,6 @@ pub(super) struct HolderInputs {
     pub(super) stored: NameMemory,
     /// What the report of each other server site has.
     pub(super) reported: Vec<NameMemory>,
-    /// Whether the mcdns version of another site does not support former holders.
-    pub(super) has_older_site: bool,
 }
 
 /// The state from which one layer decides holders. The holders that currently apply are in the layer's `scope`.
@@ -206,9 +204,6 @@ impl Layer {
     /// Returns the namespace that had a name, if it has only a suspended claim now.
     fn suspended_holder(&self, inputs: &NameInputs<'_>) -> Option<Arc<str>> {
         let NameInputs { step, context, name, namespaces, .. } = inputs;
-        if step.holders.has_older_site {
-            return None;
-        }
         let others = [&step.holders.stored].into_iter().chain(&step.holders.reported).map(|names| &names.holders);
         let known =
             self.previous_holder(inputs).into_iter().chain(others.filter_map(|all| all.get(self.view_name(), name)));
@@ -219,9 +214,6 @@ impl Layer {
     /// Returns the namespace that may take a name back, or has just done so.
     fn former_holder(&self, inputs: &NameInputs<'_>, suspended: Option<&Arc<str>>) -> Option<FormerHolder> {
         let NameInputs { step, context, name, namespaces, before } = inputs;
-        if step.holders.has_older_site {
-            return None;
-        }
         let now = step.facts.now()?;
         let is_admitted = |namespace: &str| context.zones.admit(namespace, name).is_ok();
         let others = step.holders.reported.iter().chain([&step.holders.stored]).map(|names| &names.former_holders);

@@ -35,8 +35,6 @@ pub struct Remote {
     pub holds: Vec<RemoteHold>,
     /// What each other server remembers about names.
     pub names: Vec<NameMemory>,
-    /// Whether the mcdns version of another server does not support former holders.
-    pub has_older_site: bool,
 }
 
 /// A cluster that another site reads.

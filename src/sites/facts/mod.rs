@@ -305,14 +305,13 @@ impl Facts {
             remote.holds.extend(entries.hold(site));
         }
         remote.displaced_registries = self.host_lists.displaced.get(roster.name()).cloned().unwrap_or_default();
-        let headers = || roster.servers().filter_map(|(_, peer)| peer.header());
-        let names = headers().map(|header| NameMemory {
+        let headers = roster.servers().filter_map(|(_, peer)| peer.header());
+        let names = headers.map(|header| NameMemory {
             holders: header.holders.clone(),
             former_holders: header.former_holders.clone().unwrap_or_default(),
             mixed_hosts: header.mixed_hosts.clone(),
         });
         remote.names = names.collect();
-        remote.has_older_site = headers().any(|header| header.former_holders.is_none());
         remote.servers = name_servers::of_all_sites(roster, engine);
     }
 

@@ -128,9 +128,7 @@ impl Layers {
 
     pub(crate) fn set_reported_names(&mut self, remote: &Remote) {
         let before = replace(&mut self.holder_inputs.reported, remote.names.clone());
-        if replace(&mut self.holder_inputs.has_older_site, remote.has_older_site) != remote.has_older_site {
-            self.mark_recorded_due();
-        } else if remote.names == before {
+        if remote.names == before {
             return;
         }
         self.mark_due(&names_of(remote.names.iter().chain(&before).flat_map(|site| site.holders.entries())));

@@ -161,16 +161,6 @@ fn a_late_report_does_not_undo_a_return_at_the_last_moment() {
     assert_eq!(owner(slow), Some(1));
 }
 
-#[test]
-fn no_name_comes_back_while_a_linked_server_is_too_old() {
-    let mut server = pruned();
-    server.engine.set_remote(Remote { has_older_site: true, ..Remote::default() }, []);
-    wait(&mut server, 1);
-    assert_eq!(ttl(&server), 180);
-    server.load(claim(Service, 1, 30));
-    assert_eq!(owner(&server), Some(2));
-}
-
 fn edited(mut objects: Vec<Observation>, edit: impl FnOnce(&mut Object)) -> Vec<Observation> {
     edit(Arc::make_mut(objects[0].object.as_mut().expect("an object")));
     objects
