@@ -81,7 +81,6 @@ pub(crate) fn encode_kept_lists(
     name: &str,
 ) -> Vec<(String, SiteReportSpec)> {
     let mut planner = Planner::resume(name, &Objects::new(), 0);
-    planner.allow_compact_form(true);
     // A kind that a report omits counts as empty, so the other kinds of these clusters are listed as unread.
     let others = report.lists().filter(|(list, _)| lists.keys().any(|kept| kept.scope == list.scope));
     let others = others.map(|(list, _)| (list, ListState::Unread));

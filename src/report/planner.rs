@@ -39,7 +39,7 @@ use crate::{
     Objects,
     shard::ShardState,
     take_large_loss,
-    wire::{COMPACT_FORMAT, Index, MAX_DATA, MAX_SHARDS, ShardContents, Slot, decode_shard, encode, encode_shard},
+    wire::{Index, MAX_DATA, MAX_SHARDS, ShardContents, Slot, decode_shard, encode, encode_shard},
 };
 
 /// The number of shards doubles when they have more entries than this on average.
@@ -91,7 +91,6 @@ pub struct Planner {
     entry_count: usize,
     /// The sum of [`export_count`] over the desired entries.
     export_count: usize,
-    allows_compact_form: bool,
     withheld: Withheld,
     /// The objects that the stored index lists as left out because of a size limit.
     written_withheld: Vec<ObjectKey>,
@@ -128,7 +127,6 @@ impl Planner {
         let shards = slots.iter().enumerate().map(|(number, slot)| {
             let name = slot.object_name(name, number);
             let mut shard = ShardState::new(decode_shard(objects, &name, slot.sequence).ok());
-            shard.is_compact = objects.get(&name).is_some_and(|spec| spec.format == COMPACT_FORMAT);
             shard.share(report, number);
             shard
         });
@@ -146,7 +144,6 @@ impl Planner {
             releases: None,
             lost: BTreeSet::new(),
             export_count: 0,
-            allows_compact_form: shards.iter().any(|shard| shard.is_compact),
             withheld: Withheld::default(),
             written_withheld: index.iter().flat_map(|(_, index)| index.withheld.clone()).collect(),
             written: index.map(|(_, index)| (index.domain.clone(), index.scopes())),
@@ -266,7 +263,7 @@ impl Planner {
             self.reshard();
             let due = self.take_due(elapsed);
             let encode = |&number: &usize| {
-                let spec = encode_shard(&self.shards[number].desired, sequence, self.allows_compact_form);
+                let spec = encode_shard(&self.shards[number].desired, sequence);
                 spec.map(|spec| (number, spec)).ok_or(number)
             };
             match due.iter().map(encode).collect::<Result<Vec<_>, _>>() {
@@ -288,7 +285,6 @@ impl Planner {
             self.slots[number] = slot;
             shard.written = Some(shard.desired.clone());
             shard.written_at = Some(elapsed);
-            shard.is_compact = spec.format == COMPACT_FORMAT;
             objects.push((slot.object_name(&self.name, number), spec));
         }
         let report = |(scope, lists): (&Scope, &SortedMap<ResourceKind, ListState>)| {
@@ -410,8 +406,7 @@ impl Planner {
             }
             let shard: &mut ShardState = &mut self.shards[number];
             shard.due = None;
-            let is_readable = self.allows_compact_form || !shard.is_compact;
-            if is_readable && let Some(written) = shard.written.as_ref().filter(|written| **written == shard.desired) {
+            if let Some(written) = shard.written.as_ref().filter(|written| **written == shard.desired) {
                 shard.desired.clone_from(written);
             } else {
                 numbers.push(number);

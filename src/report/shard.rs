@@ -26,8 +26,6 @@ pub(crate) struct ShardState {
     /// have changed.
     pub(crate) due: Option<Duration>,
     pub(crate) written_at: Option<Duration>,
-    /// Whether the stored object has the compact encoding, which older mcdns releases cannot read.
-    pub(crate) is_compact: bool,
     /// The shard that [`ShardState::share`] last saw.
     shared: Weak<Shard>,
 }
@@ -40,7 +38,6 @@ impl ShardState {
             written,
             due: Some(Duration::ZERO),
             written_at: None,
-            is_compact: false,
             shared: Weak::new(),
         }
     }

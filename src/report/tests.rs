@@ -281,28 +281,28 @@ fn publish(leader: &mut Planner, objects: &mut Objects, reader: &mut Reader) -> 
 }
 
 #[test]
-fn an_entry_that_outgrows_its_shard_is_repeated_until_readers_support_the_compact_form() {
+fn only_a_shard_with_an_oversized_entry_has_the_compact_form() {
     let large = key_in("saas", "app");
-    let (fitting, grown) = (with_hosts(&large, 10, 1), with_hosts(&large, 1000, 1000));
-    let (mut leader, mut objects, mut reader) = stored_report(&[(large.clone(), fitting.clone())].into());
-    leader.set(large.clone(), Some(grown.clone()));
-    leader.set(key(0), Some(entry(0, 2, 1)));
-    let report = publish(&mut leader, &mut objects, &mut reader);
-    assert_eq!(entries(&report), [(large.clone(), fitting), (key(0), entry(0, 2, 1))].into());
-    assert_eq!(report.withheld, std::slice::from_ref(&large));
+    let (mut leader, mut objects, mut reader) = stored_report(&[(large.clone(), with_hosts(&large, 10, 1))].into());
     assert!(objects.values().all(|spec| spec.format == 1));
 
-    leader.allow_compact_form(true);
+    let grown = with_hosts(&large, 1000, 1000);
+    leader.set(large.clone(), Some(grown.clone()));
     let report = publish(&mut leader, &mut objects, &mut reader);
     assert!(entries(&report)[&large] == grown && report.withheld.is_empty());
+    assert!(objects.values().any(|spec| spec.format == COMPACT_FORMAT));
+}
 
-    // A site is rolled back, and must be able to read the report again.
-    leader.allow_compact_form(false);
+#[test]
+fn an_entry_that_outgrows_the_compact_form_is_repeated_in_its_last_version() {
+    let large = key_in("saas", "app");
+    let fitting = with_hosts(&large, 10, 1);
+    let (mut leader, mut objects, mut reader) = stored_report(&[(large.clone(), fitting.clone())].into());
+    leader.set(large.clone(), Some(with_hosts(&large, 200_000, 1)));
+    leader.set(key(0), Some(entry(0, 2, 1)));
     let report = publish(&mut leader, &mut objects, &mut reader);
-    assert_eq!(entries(&report), [(key(0), entry(0, 2, 1))].into());
+    assert!(entries(&report) == [(large.clone(), fitting), (key(0), entry(0, 2, 1))].into());
     assert_eq!(report.withheld, [large]);
-    let in_use = Encoded::read(&objects, NAME).unwrap().plan_copy(&Objects::new()).unwrap();
-    assert!(in_use.iter().all(|(_, spec)| spec.format == 1));
 }
 
 #[test]

@@ -42,7 +42,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{Objects, Unusable, gzip};
 
 const FORMAT: i64 = 1;
-/// The format of a shard in the compact form, which is the highest that this release reads.
+/// The format of a shard in the compact form, in which the host names of a large object share their lists of addresses.
+/// It is the highest that this release reads.
 pub const COMPACT_FORMAT: i64 = 2;
 /// The size limit of the JSON in one object, in bytes.
 pub(crate) const MAX_JSON: usize = 16 << 20;
@@ -364,13 +365,13 @@ fn decode<T: DeserializeOwned>(objects: &Objects, name: &str) -> Result<(u64, T)
 }
 
 /// Returns the object of a shard; `None` if it is too large.
-pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64, allows_compact_form: bool) -> Option<SiteReportSpec> {
+pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64) -> Option<SiteReportSpec> {
     let mut wire = to_wire(shard);
     let objects = wire.exporters().count() + wire.backends.len();
     let summary = format!("{} clusters, {objects} objects", wire.clusters.len());
     let may_fit = !wire.exporters().any(|object| object.min_list_bytes() > MAX_JSON);
     let plain = if may_fit { encode(&wire, sequence, summary.clone()) } else { None };
-    if plain.is_some() || !allows_compact_form || !wire.compact_oversized() {
+    if plain.is_some() || !wire.compact_oversized() {
         return plain;
     }
     let mut spec = encode(&wire, sequence, summary)?;
@@ -379,11 +380,9 @@ pub(crate) fn encode_shard(shard: &ShardContents, sequence: u64, allows_compact_
 }
 
 /// Returns the size of a shard's JSON, or `usize::MAX` if that exceeds the limit.
-pub(crate) fn json_size(shard: &ShardContents, allows_compact_form: bool) -> usize {
+pub(crate) fn json_size(shard: &ShardContents) -> usize {
     let mut wire = to_wire(shard);
-    if allows_compact_form {
-        wire.compact_oversized();
-    }
+    wire.compact_oversized();
     gzip::to_json(&wire, MAX_JSON).map_or(usize::MAX, |json| json.len())
 }
 
@@ -464,8 +463,7 @@ impl WireShard {
     }
 
     /// Converts to the compact form each object that is too large even for a shard of its own, and returns whether
-    /// there are any. All other objects keep format 1, because the writer cannot know whether a host-only server or a
-    /// command of an older release reads them.
+    /// there are any. All other objects keep format 1.
     fn compact_oversized(&mut self) -> bool {
         let mut has_any = false;
         for object in self.exporters() {

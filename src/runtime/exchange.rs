@@ -87,9 +87,6 @@ impl ChangedItems {
         let sites = state.sites();
         planner.set_role(sites.roster.own_link().map_or(sites.roster.options().role, |link| link.role));
         planner.set_header(sites.header(engine));
-        if let Some(is_supported) = sites.readers_support_compact_form() {
-            planner.allow_compact_form(is_supported);
-        }
         for key in if all { sites.statement_keys().collect() } else { self.statements } {
             let statement = sites.statement(&key);
             planner.set_statement(key, statement);

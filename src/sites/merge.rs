@@ -348,21 +348,6 @@ impl Sites {
         })
     }
 
-    /// Whether all readers of this site's report support the compact encoding of large objects; `None` while some
-    /// server's mcdns release is unknown. An agent reads no reports, so it never knows.
-    pub fn readers_support_compact_form(&self) -> Option<bool> {
-        if self.roster.is_linked() && !self.roster.is_server() {
-            return Some(false);
-        }
-        let supports =
-            |peer: &crate::Peer| Some(peer.report.as_ref()?.site.as_ref()?.report_format >= Some(COMPACT_FORMAT));
-        let answers: Vec<Option<bool>> = self.roster.servers().map(|(_, peer)| supports(peer)).collect();
-        if answers.contains(&Some(false)) {
-            return Some(false);
-        }
-        (!answers.contains(&None)).then_some(true)
-    }
-
     /// Returns all keys for which this site may have a statement.
     pub fn statement_keys(&self) -> impl Iterator<Item = StatementKey> {
         (self.facts.keys().map(StatementKey::Fact))

@@ -7,7 +7,7 @@
 //! clusters, and *statements*, such as configuration objects. An entry has one *export* for each record and cluster
 //! that its object contributes addresses to.
 
-use std::{collections::BTreeSet, mem::take, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use mcdns_model::{
     ObjectKey,
@@ -32,7 +32,7 @@ pub fn export_count(entry: &Entry) -> usize {
 /// The objects that the report does not have in their current version.
 #[derive(Debug, Default)]
 pub(super) struct Withheld {
-    /// Entries that are too large for a shard. They are tried again when they or the format change.
+    /// Entries that are too large for a shard. They are tried again when they change.
     oversized: SortedMap<ObjectKey, Arc<Entry>>,
     /// Configuration objects that are too large for a shard.
     statements: BTreeSet<ObjectKey>,
@@ -83,20 +83,6 @@ fn config_object(key: &StatementKey) -> Option<&ObjectKey> {
 }
 
 impl Planner {
-    /// Sets whether every reader supports the compact form, in which the host names of a large object share their lists
-    /// of addresses.
-    pub fn allow_compact_form(&mut self, is_allowed: bool) {
-        if std::mem::replace(&mut self.allows_compact_form, is_allowed) == is_allowed {
-            return;
-        }
-        for shard in self.shards.iter_mut().filter(|shard| shard.is_compact) {
-            shard.due = Some(Duration::ZERO);
-        }
-        for (key, entry) in take(&mut self.withheld.oversized) {
-            self.set(key, Some(entry));
-        }
-    }
-
     pub(super) fn stored(&self) -> Stored {
         Stored(self.shards.iter().filter_map(|shard| shard.written.clone()).collect())
     }
@@ -105,10 +91,9 @@ impl Planner {
     /// of its changed objects.
     pub(super) fn make_room(&mut self, number: usize, stored: &Stored) -> Result<(), TooLarge> {
         let items = self.items(number, stored);
-        let size = |item: &Item| json_size(&item.alone, self.allows_compact_form);
-        let items: Vec<(usize, Item)> = items.map(|item| (size(&item), item)).collect();
+        let items: Vec<(usize, Item)> = items.map(|item| (json_size(&item.alone), item)).collect();
         let largest = items.iter().max_by_key(|(size, _)| *size).map(|(_, item)| item);
-        let oversized = largest.filter(|item| encode_shard(&item.alone, 0, self.allows_compact_form).is_none());
+        let oversized = largest.filter(|item| encode_shard(&item.alone, 0).is_none());
         if oversized.is_none() && self.shards.len() < shard_limit(self.role) {
             self.min_shards = self.shards.len() * 2;
             return Ok(());
