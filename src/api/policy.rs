@@ -312,9 +312,9 @@ pub struct LastValid {
 impl LastValid {
     /// The field of the status.
     pub const FIELD: &str = "lastValid";
-    /// The type of the condition whose message holds the same value. It is used if a CRD before version 5 prunes the
-    /// field.
-    pub const CONDITION: &str = "LastValid";
+    /// The type of the condition whose message holds the same value. Older releases wrote it if a CRD before version 5
+    /// pruned the field.
+    const CONDITION: &str = "LastValid";
 
     /// Returns the version that is in force instead of an object's `spec`, and why the leader has refused that spec.
     pub fn in_force(status: &Value, generation: Option<i64>) -> Option<(Self, String)> {

@@ -293,25 +293,6 @@ pub(crate) fn spec_of(resource: &Resource) -> Option<Value> {
     }
 }
 
-/// Adapts a status to an older CRD. If the stored status lacks `lastValid`, the CRD may have pruned it, so it is
-/// repeated in a condition. If the CRD has pruned `views`, a condition warns of that, but does not repeat them.
-pub(crate) fn for_any_crd(status: &Value, stored: &Value) -> Value {
-    let (mut status, field) = (status.clone(), &status[LastValid::FIELD]);
-    // The CRD gives a new object a default status, which has no conditions.
-    let is_written = stored["conditions"].is_array();
-    let is_pruned = field.is_object() && is_written && stored[LastValid::FIELD].is_null();
-    if let Some(conditions) = status["conditions"].as_array_mut().filter(|_| is_pruned) {
-        let condition = unmet(LastValid::CONDITION, "OutdatedCRD", &field.to_string());
-        conditions.push(json!(Condition { status: "True".to_owned(), ..condition }));
-    }
-    let lacks_views = status["views"].is_array() && is_written && stored["views"].is_null();
-    if let Some(conditions) = status["conditions"].as_array_mut().filter(|_| lacks_views) {
-        let message = "the CRD drops status.views, so a new replica may fail back early; apply the current CRDs";
-        conditions.push(json!(unmet("ViewsShared", "OutdatedCRD", message)));
-    }
-    status
-}
-
 /// Returns the findings that may report an invalid spec: those of the `source` that watches the host, and those about
 /// refused edits.
 pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnostic]> {
@@ -360,24 +341,4 @@ fn is_published(engine: &Engine, name: &NamespacedName, status: &PolicyStatus) -
 fn unmet(kind: &str, reason: &str, message: &str) -> Condition {
     let (kind, reason, message) = (kind.to_owned(), reason.to_owned(), message.to_owned());
     Condition { kind, status: "False".to_owned(), reason, message, ..Condition::default() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_crd_that_prunes_views_is_reported_and_causes_no_second_write() {
-        let status = json!({"conditions": [], "views": [{"name": "public"}]});
-        let written = for_any_crd(&status, &json!({"conditions": []}));
-        assert_eq!(written["conditions"][0]["reason"], "OutdatedCRD");
-        assert_eq!(for_any_crd(&status, &json!({"conditions": written["conditions"]})), written);
-        assert_eq!(for_any_crd(&status, &written), status);
-    }
-
-    #[test]
-    fn the_default_status_is_no_sign_of_an_outdated_crd() {
-        let status = json!({"conditions": [], "lastValid": {"generation": 1}, "views": [{"name": "public"}]});
-        assert_eq!(for_any_crd(&status, &json!({"observedGeneration": -1})), status);
-    }
 }

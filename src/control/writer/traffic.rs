@@ -18,7 +18,7 @@ use super::{
 use crate::{
     Notice,
     host::{ApiError, ApiPath},
-    traffic::{TrafficObject, for_any_crd},
+    traffic::TrafficObject,
 };
 
 /// The delay while the watch lags behind the host. A watch event ends it early.
@@ -75,18 +75,13 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
     };
     let Some(desired) = shared.desired.traffic_status(object) else { return nothing };
     let Some(status) = desired.for_stored(object, &stored) else { return Ok(JobResult::Later(UNTIL_WATCHED)) };
-    let (adapted, mut is_final) = (for_any_crd(&status, &stored["status"]), true);
-    if digest(&stored["status"]) != digest(&adapted) {
+    if digest(&stored["status"]) != digest(&status) {
         // `Standing::of` is only used to extract the UID and the conditions, so the kind of status does not matter.
         let before = Standing::of(StandingKind::DomainStatus, &stored);
-        stored["status"] = adapted.clone();
+        stored["status"] = status.clone();
         set_transition_times(&mut stored, Some(&before));
         match shared.host.replace(api_path, &stored, shared.limit()?).await {
-            Ok(response) => {
-                shared.state().count(label(object), "written");
-                // An older CRD prunes fields, which only the response shows. The status may then need another write.
-                is_final = for_any_crd(&status, &response["status"]) == adapted;
-            }
+            Ok(_) => shared.state().count(label(object), "written"),
             Err(ApiError::NotFound) => return nothing,
             Err(error @ ApiError::Conflict { .. }) => {
                 shared.state().count(label(object), error.label());
@@ -97,9 +92,6 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
         if let Some(notice) = phase_notice(object, &before, &stored["status"]) {
             shared.recorder.tell(notice);
         }
-    }
-    if !is_final {
-        return Ok(JobResult::Later(COOLDOWN));
     }
     if desired.is_refused() {
         return Ok(JobResult::Later(RECHECK_REFUSED));

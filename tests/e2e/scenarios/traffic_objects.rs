@@ -193,19 +193,19 @@ fn new_servers_use_the_last_valid_policy_with_the_current_crd() {
 }
 
 #[test]
-fn new_servers_use_the_last_valid_policy_with_an_old_crd() {
+fn new_servers_use_the_last_valid_policy_with_a_crd_without_rules() {
     new_servers_use_the_last_valid_policy(true, &json!({"timeout": "5s"}));
 }
 
-fn new_servers_use_the_last_valid_policy(has_old_crd: bool, invalid_check: &Value) {
+fn new_servers_use_the_last_valid_policy(lacks_rules: bool, invalid_check: &Value) {
     let (world, [mut one, _two]) = (World::joined(2), backends());
     let (host, edge) = (world.host(), host_only(&world));
     host.namespace("test");
     host.create(kinds::DOMAIN, &domain("galactic", "example.com"));
     deploy(world.api(1), POLICY, traffic::ONE);
     deploy(world.api(2), POLICY, traffic::TWO);
-    if has_old_crd {
-        downgrade_policy_crd(&world);
+    if lacks_rules {
+        remove_policy_rules(&world);
     }
     let mut spec = tiers(&["c1", "c2"]);
     spec["targetRefs"] = json!([{"kind": "Service", "name": "nginx"}]);
@@ -214,11 +214,7 @@ fn new_servers_use_the_last_valid_policy(has_old_crd: bool, invalid_check: &Valu
     let start = || replica(&world).settings(&labels()).start();
     let mut leader = start();
     leader.until_data(GLOBAL, &[traffic::ONE]);
-    if has_old_crd {
-        world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "LastValid", "True", "OutdatedCRD");
-    } else {
-        world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "Accepted", "True", "Accepted");
-    }
+    world.until_condition(kinds::TRAFFIC_POLICY, POLICY, "Accepted", "True", "Accepted");
     leader.stop();
 
     host.patch(kinds::TRAFFIC_POLICY, POLICY, "", &json!({"spec": {"healthCheck": invalid_check}}));
@@ -238,10 +234,9 @@ fn new_servers_use_the_last_valid_policy(has_old_crd: bool, invalid_check: &Valu
     for server in [&new, &edge] {
         server.until_data(GLOBAL, &[traffic::TWO]);
     }
-    until_equal("the status", &json!([["c2"], 1, false]), || {
+    until_equal("the status", &json!([["c2"], 1]), || {
         let status = world.status(kinds::TRAFFIC_POLICY, POLICY);
-        let has_condition = status["conditions"].to_string().contains("LastValid");
-        json!([status["records"][0]["activePools"], status["lastValid"]["generation"], has_condition])
+        json!([status["records"][0]["activePools"], status["lastValid"]["generation"]])
     });
 }
 
@@ -579,12 +574,10 @@ fn dry_run(world: &World, kind: Kind, object: &Value) -> Result<Value, String> {
 }
 
 /// Removes the rules and `status.lastValid`, which the CRD lacked before version 5.
-fn downgrade_policy_crd(world: &World) {
+fn remove_policy_rules(world: &World) {
     let mut crd = world.host().read(kinds::DEFINITION, "trafficpolicies.mcdns.io").expect("a CRD");
-    for (parent, field) in [("", "x-kubernetes-validations"), ("/properties/status/properties", "lastValid")] {
-        let parent = crd.pointer_mut(&format!("/spec/versions/0/schema/openAPIV3Schema{parent}"));
-        parent.and_then(Value::as_object_mut).and_then(|fields| fields.remove(field)).expect("a field");
-    }
+    let schema = crd.pointer_mut("/spec/versions/0/schema/openAPIV3Schema").and_then(Value::as_object_mut);
+    schema.expect("a schema").remove("x-kubernetes-validations").expect("rules");
     world.host().replace(kinds::DEFINITION, &crd);
     let invalid = traffic_policy("default/web", &json!({"weights": {}}));
     wait_for("the CRD has no rules", || dry_run(world, kinds::TRAFFIC_POLICY, &invalid));
