@@ -42,7 +42,7 @@ pub struct ReportedFinding {
     /// What to do about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     help: Option<String>,
-    /// The precise cause, or the code if that has only one. Older servers omit it, and newer ones may add values.
+    /// The precise cause, or the code if that has only one. Later releases may add values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     reason: Option<String>,

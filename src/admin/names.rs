@@ -41,10 +41,10 @@ pub struct NameSummary {
     pub record: Option<String>,
     /// The health of its record.
     pub state: Option<NameState>,
-    /// The state of its workload, which is that of the worst of its names and views. Older servers omit it.
+    /// The state of its workload, which is that of the worst of its names and views. Absent without a record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<WorkloadState>,
-    /// The state of this name alone, as one of the states of workloads. Older servers omit it.
+    /// The state of this name alone, as one of the states of workloads. Absent without a record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<WorkloadState>,
     /// `namespace/name` of its TrafficPolicy.

@@ -34,9 +34,8 @@ pub struct Overview {
     #[serde(default)]
     pub verdict: Verdict,
     // The owner is who has to fix a problem: the operators of the installation, or the teams of the namespaces.
-    /// The verdicts by owner, whichever scope is asked for. Older servers omit them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub verdicts: Option<ScopeVerdicts>,
+    /// The verdicts by owner, whichever scope is asked for.
+    pub verdicts: ScopeVerdicts,
     /// The failovers that have not reached a provider. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unpublished: Vec<UnpublishedFailovers>,
@@ -46,9 +45,8 @@ pub struct Overview {
     /// The number of further outages.
     #[serde(default)]
     pub more_impact: usize,
-    /// The workloads of all views by state, or those of the namespace that is asked for. Older servers omit them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub workloads: Option<WorkloadCounts>,
+    /// The workloads of all views by state, or those of the namespace that is asked for.
+    pub workloads: WorkloadCounts,
     /// The checklist of this replica. `mcdns status` adds the checks of the host cluster.
     #[serde(default)]
     pub checks: Vec<Check>,
@@ -110,11 +108,11 @@ pub(crate) async fn overview(
     let checks = problems.checklist(audience, extent);
     Ok(Overview {
         verdict: Verdict::of(&checks),
-        verdicts: Some(problems.verdicts()),
+        verdicts: problems.verdicts(),
         unpublished: unpublished.by_publisher,
         impact,
         more_impact,
-        workloads: Some(workloads),
+        workloads,
         checks,
         ready: readiness.is_ready && !admin.runtime.is_shutting_down(),
         leader,

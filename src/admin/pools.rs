@@ -56,9 +56,8 @@ pub struct ClusterSummary {
     pub records: usize,
     /// Those for which it, its endpoints or one of its addresses is down.
     pub records_down: usize,
-    /// The workloads that have it as a pool. Older servers omit them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub workloads: Option<ClusterWorkloads>,
+    /// The workloads that have it as a pool.
+    pub workloads: ClusterWorkloads,
     /// Its drains.
     pub drains: Vec<DrainSummary>,
     /// The view of its share and its records. Absent without views.
@@ -204,7 +203,7 @@ impl Pools {
             cluster.share = percent(&total);
             cluster.records = total.records;
             cluster.records_down = total.down;
-            cluster.workloads = Some(workloads.get(&*cluster.name).copied().unwrap_or_default());
+            cluster.workloads = workloads.get(&*cluster.name).copied().unwrap_or_default();
             cluster.view.clone_from(&view);
             cluster.drains = drains.iter().filter(|drain| *drain.cluster == cluster.name).cloned().collect();
             cluster.unready_since =
@@ -255,7 +254,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
             share: 0.0,
             records: 0,
             records_down: 0,
-            workloads: None,
+            workloads: ClusterWorkloads::default(),
             drains: Vec::new(),
             view: None,
         }

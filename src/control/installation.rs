@@ -6,7 +6,7 @@ use futures::future::join_all;
 use kube::Client;
 use mcdns_api::crd;
 use mcdns_model::{
-    check::checklist::{Check, HEALTHY_CONDITION, Verdict},
+    check::checklist::{Check, Verdict},
     collections::{CollectBTree as _, SortedMap, SortedSet},
 };
 use serde_json::Value;
@@ -168,13 +168,12 @@ fn crash_cause(end: &Value) -> String {
 }
 
 /// Reads the leader's overall health from a Domain condition, for a user who cannot reach the leader's Pod. `kind` is
-/// the type of the condition; an older release writes only [`HEALTHY_CONDITION`].
+/// the type of the condition.
 pub async fn check_leader(client: &Client, namespace: &str, kind: &str) -> Option<Check> {
     let path = format!("/apis/{}/namespaces/{namespace}/domains", mcdns_api::dns::API_VERSION);
     let domains = get(client, "list the Domains", &path).await.ok()?;
-    let conditions = || items(&domains["items"]).flat_map(|domain| items(&domain["status"]["conditions"]));
-    let condition =
-        [kind, HEALTHY_CONDITION].into_iter().find_map(|kind| conditions().find(|one| one["type"] == kind))?;
+    let mut conditions = items(&domains["items"]).flat_map(|domain| items(&domain["status"]["conditions"]));
+    let condition = conditions.find(|one| one["type"] == kind)?;
     let verdict = [Verdict::Ok, Verdict::Warning].into_iter().find(|one| condition["reason"] == one.reason());
     let mut check = Check::new("leader", "as last written to the Domain");
     let help = format!("run `kubectl -n {namespace} describe domains.multiclusterdns.kubefed.io`");

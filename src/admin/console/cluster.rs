@@ -54,7 +54,7 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
         dl.figures {
             @if let Some(cluster) = cluster {
                 div { dt { "State" } dd { (Tone::of_cluster(cluster.status).badge(cluster.status.label())) } }
-                @let workloads = cluster.workloads.unwrap_or_default();
+                @let workloads = cluster.workloads;
                 div { dt { "Workloads" } dd { a href=(names("cluster")) { (workloads.total) } } }
                 @for (state, count) in [(WorkloadState::Down, workloads.down), (WorkloadState::Reduced, workloads.reduced)] {
                     div { dt { (widgets::group_label(state)) } dd { a href=(affected_link(name, state, &query)) { (count) } } }

@@ -43,7 +43,7 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
         (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
         // The first screen has what is down, its fix and, if there is room beside them, where traffic goes.
         div.situation { (problems(&overview)) (traffic(&admin, &overview)) }
-        @if admin.has_federation { (impact::counts(overview.workloads.unwrap_or_default())) }
+        @if admin.has_federation { (impact::counts(overview.workloads)) }
         div.columns {
             (charts::last_hour(&admin, overview.view.as_deref(), &last_hour.items))
             (history::recent(&last_hour, "/ui/history"))
@@ -78,10 +78,8 @@ fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup 
         section.card #attention {
             div.verdicts {
                 h2 { "Verdict: " (verdict.as_str()) }
-                @if let Some(verdicts) = verdicts {
-                    (badge("Installation", verdicts.installation))
-                    (badge("Namespaces", verdicts.namespaces))
-                }
+                (badge("Installation", verdicts.installation))
+                (badge("Namespaces", verdicts.namespaces))
             }
             @if *verdict == Verdict::Ok { p.calm { (Tone::Good.icon()) "Nothing needs attention." } }
             ul.findings { @for item in attention { (problem(item)) } }

@@ -77,7 +77,7 @@ fn note_unpublished(port: &AdminPort, namespace: Option<String>, output: Output)
 }
 
 fn row(name: &NameSummary, output: Output) -> Vec<String> {
-    let state = name.health.or(name.workload).map(|state| {
+    let state = name.health.map(|state| {
         let paint = match state {
             WorkloadState::Healthy => Paint::Good,
             WorkloadState::Down => Paint::Bad,

@@ -85,7 +85,7 @@ fn format(report: &Report, filter: Filter<'_>, form: args::Output, output: Outpu
     let Ok((port, overview)) = server else { return Ok(render::checklist(checks, None, filter, output)) };
     let parts = [
         render::impact(overview, filter, output),
-        render::checklist(checks, overview.verdicts, filter, output),
+        render::checklist(checks, Some(overview.verdicts), filter, output),
         render::clusters(overview, &port.describe(), output),
     ];
     Ok(parts.concat())

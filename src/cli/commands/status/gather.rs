@@ -42,12 +42,11 @@ pub(super) struct Report {
 pub(super) fn gather(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
     let mut report = find(choice, filter)?;
     let Ok((_, overview)) = &mut report.server else { return Ok(report) };
-    if let Some(verdicts) = &mut overview.verdicts {
-        for check in &report.checks {
-            let verdict =
-                if check.name == LEADER_NAMESPACES { &mut verdicts.namespaces } else { &mut verdicts.installation };
-            *verdict = check.verdict.max(*verdict);
-        }
+    let verdicts = &mut overview.verdicts;
+    for check in &report.checks {
+        let verdict =
+            if check.name == LEADER_NAMESPACES { &mut verdicts.namespaces } else { &mut verdicts.installation };
+        *verdict = check.verdict.max(*verdict);
     }
     report.checks.retain(|check| {
         let scope = if check.name == LEADER_NAMESPACES { "namespaces" } else { "installation" };
@@ -124,9 +123,7 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
             for message in sites::one_way_links(&sites::at_host(host, settings).unwrap_or_default(), &overview.sites) {
                 links.add(Verdict::Warning, message, sites::ONE_WAY_HELP);
             }
-            if let Some(verdicts) = &mut overview.verdicts {
-                verdicts.installation = verdicts.installation.max(links.verdict);
-            }
+            overview.verdicts.installation = overview.verdicts.installation.max(links.verdict);
         }
     } else if has_pods
         && server.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(ReplicaError::NotFound)))
@@ -171,13 +168,6 @@ fn ask(port: AdminPort, choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<
         &query.map(|(key, value)| (key, value.map(str::to_owned))),
         SHORT_TIMEOUT,
     )?;
-    if overview.checks.is_empty() {
-        let mut check = Check::new("server", "an older release, which has no checklist");
-        for item in &overview.attention {
-            check.add(item.severity.into(), &item.message, "run `mcdns findings`");
-        }
-        overview.checks.push(check);
-    }
     let flags = choice.flags(Some(&port));
     for check in &mut overview.checks {
         check.summary = flags.complete(&check.summary);

@@ -22,9 +22,9 @@ const BAR_WIDTH: u8 = 20;
 /// The width of the column of verdicts.
 const VERDICT_WIDTH: usize = 7;
 
-/// The outages and the counts of workloads, followed by an empty line. An older server has neither.
+/// The outages and the counts of workloads, followed by an empty line.
 pub(super) fn impact(overview: &Overview, filter: Filter<'_>, output: Output) -> String {
-    let Some(workloads) = overview.workloads else { return String::new() };
+    let workloads = overview.workloads;
     let mut lines = Vec::new();
     for failovers in &overview.unpublished {
         lines.push(output.paint(Paint::Bad, &failovers.message));
@@ -130,8 +130,7 @@ pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> Str
         };
         let region = cluster.region.as_deref().unwrap_or("-");
         let state = output.paint(paint, cluster.status.label());
-        let counts =
-            cluster.workloads.map_or(["-"; 2].map(str::to_owned), |one| [one.total.to_string(), affected(one)]);
+        let counts = [cluster.workloads.total.to_string(), affected(cluster.workloads)];
         let mut cells = vec![region.to_owned(), cluster.name.clone(), state];
         cells.extend(counts);
         cells.push(share(cluster.share));
