@@ -17,8 +17,7 @@ data:
       conditions[condition.type] = condition
     end
 
-    -- An older mcdns writes no Ready on a TrafficPolicy or a Drain.
-    local main = conditions.Ready or conditions.Accepted
+    local main = conditions.Ready
     -- The Ready of a record object is false during an outage.
     if obj.kind == "ServiceDNSRecord" or obj.kind == "IngressDNSRecord" then
       main = conditions.Accepted

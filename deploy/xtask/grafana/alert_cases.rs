@@ -25,15 +25,7 @@ type Case = (&'static str, u32, &'static [Series]);
 
 /// All test cases. A rate needs two samples, so an alert on a counter fires one minute later than its `for` duration.
 const CASES: &[Case] = &[
-    (
-        "McdnsWorkloadFailing",
-        2,
-        &[
-            ("mcdns_workload_problem{reason='all-checks-failing',severity='error'}", "_", "1"),
-            ("mcdns_verdict{check='names'}", "0", "2"),
-            ("mcdns_scope_verdict{scope='namespaces'}", "0", "2"),
-        ],
-    ),
+    ("McdnsWorkloadFailing", 2, &[("mcdns_workload_problem{reason='all-checks-failing',severity='error'}", "_", "1")]),
     ("McdnsWorkloadDegraded", 2, &[("mcdns_workload_problem{reason='failed-over',severity='warning'}", "_", "1")]),
     ("McdnsWorkloadDegraded", 15, &[("mcdns_workload_problem{reason='check-failing',severity='warning'}", "_", "1")]),
     (
@@ -145,7 +137,6 @@ const CASES: &[Case] = &[
         &[("mcdns_problem{reason='server-not-ready',severity='error'}", "_", "1"), ("mcdns_zones", "1", "0")],
     ),
     ("McdnsAbsent", 5, &[("mcdns_zones", "1", "_")]),
-    ("McdnsVerdictError", 10, &[("mcdns_verdict{check='names'}", "1", "2")]),
     ("McdnsVerdictError", 2, &[("mcdns_zones{pod='a'}", "1", "0"), ("mcdns_zones{pod='b'}", "0", "0")]),
     ("McdnsReplicaUnhealthy", 10, &[("mcdns_zones{pod='a'}", "2", "2"), ("mcdns_zones{pod='b'}", "2", "1")]),
     ("McdnsReplicaUnhealthy", 10, &[("mcdns_state_problems", "0", "1")]),

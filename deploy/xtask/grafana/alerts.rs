@@ -375,15 +375,6 @@ fn remaining(specific: &[Alert]) -> Vec<Alert> {
             rules: vec![
                 Rule::other_problems("10m", "error", specific).critical(),
                 Rule::metric("2m", JOB, "no-zones", "max by ($site) (mcdns_zones) == 0").critical(),
-                // A failed upgrade can leave replicas of an earlier release running. They do not export
-                // `mcdns_problem`, so this rule uses their `mcdns_verdict`.
-                Rule::metric(
-                    "10m",
-                    "{{ $labels.check }}",
-                    "check-failed",
-                    "max by ($site, check) (mcdns_verdict unless on ($pod) mcdns_scope_verdict) > 1",
-                )
-                .critical(),
             ],
         },
         Alert {

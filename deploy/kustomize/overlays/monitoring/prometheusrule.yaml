@@ -589,20 +589,6 @@ spec:
         scope: installation
         severity: critical
         subject: job {{ $labels.job }}
-    - alert: McdnsVerdictError
-      annotations:
-        description: Run `mcdns status --scope installation`.
-        runbook_url: docs/guides/alerts.md#mcdnsverdicterror
-        summary: "{{ $labels.check }}: the installation has an error (check-failed)"
-      expr: >-
-        max by (job, namespace, check) (mcdns_verdict unless on (job, namespace,
-        instance, pod) mcdns_scope_verdict) > 1
-      for: 10m
-      labels:
-        reason: check-failed
-        scope: installation
-        severity: critical
-        subject: "{{ $labels.check }}"
     - alert: McdnsVerdictWarning
       annotations:
         description: Run `mcdns status --scope installation`.
