@@ -102,7 +102,6 @@ enum Command {
     #[command(after_help = "Example:\n  cargo xtask publish registry.example/team/mcdns")]
     Publish(publish::Options),
     /// Check the dependency rules between crates.
-    #[command(alias = "check-rooms")]
     CheckDependencies,
     /// Build for release, measure speed and memory, and compare with other name servers.
     #[command(after_help = "Examples:\n  cargo xtask bench\n  cargo xtask bench dns --rounds 5 --markdown")]

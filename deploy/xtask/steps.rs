@@ -30,7 +30,6 @@ pub(crate) enum Step {
     /// Check formatting.
     Format,
     /// Check the dependency rules between crates.
-    #[value(alias = "rooms")]
     Dependencies,
     /// Check that all ways to run and test share one build of the dependencies.
     Features,
@@ -223,11 +222,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn logged_step_names_and_aliases_are_valid_arguments() {
+    fn logged_step_names_are_valid_arguments() {
         for step in Step::value_variants() {
             assert_eq!(Step::from_str(&step.to_string(), false), Ok(*step));
         }
-        assert_eq!(Step::from_str("rooms", false), Ok(Step::Dependencies));
     }
 
     #[test]

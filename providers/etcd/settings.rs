@@ -31,23 +31,23 @@ const SHORTEST_LEASE: Duration = Duration::from_mins(1);
 const LONGEST_LEASE: Duration = Duration::from_hours(24 * 7);
 
 /// The expected value of each key, for help texts.
-pub const HELP: [(&str, &str); 15] = [
+pub const HELP: [(&str, &str); 12] = [
     ("endpoints", "a list of endpoints, such as [http://127.0.0.1:2379]"),
     ("prefix", "a path, such as /skydns"),
     ("username", "a name"),
     ("passwordFile", "the path of a file with the password of username"),
     ("caFile", "the path of a PEM file"),
-    ("ca", "the path of a PEM file"),
     ("certFile", "the path of a PEM file"),
-    ("certificate", "the path of a PEM file"),
     ("keyFile", "the path of a PEM file"),
-    ("key", "the path of a PEM file"),
     ("serverName", "a name that is in etcd's certificate"),
     ("lease", "a time, such as 5m"),
     ("nameServers", "a mapping of labels to addresses, such as {ns1: 192.0.2.53}"),
     ("maxTxnOps", "a number from 8 to 10000, as etcd's --max-txn-ops says"),
     ("configFile", "the path of a file with [Global] etcd-endpoints and zones"),
 ];
+
+/// The keys of `sources.skydns` that have another name in this section.
+const OTHER_NAMES: [(&str, &str); 3] = [("ca", "caFile"), ("certificate", "certFile"), ("key", "keyFile")];
 
 /// Whether two publishers write to the same keys.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
@@ -85,11 +85,8 @@ struct Section {
     prefix: Option<String>,
     username: Option<Text>,
     password_file: Option<PathBuf>,
-    #[serde(alias = "ca")]
     ca_file: Option<PathBuf>,
-    #[serde(alias = "certificate")]
     cert_file: Option<PathBuf>,
-    #[serde(alias = "key")]
     key_file: Option<PathBuf>,
     server_name: Option<String>,
     lease: Option<Text>,
@@ -128,6 +125,11 @@ impl Settings {
     /// Reads a section.
     pub(crate) fn read(section: &Value, zones: &[OwnerName]) -> Result<Self, Vec<SettingError>> {
         let (section, mut errors): (Section, _) = parse_section(section, &HELP);
+        for error in &mut errors {
+            if let Some((_, name)) = OTHER_NAMES.iter().find(|(other, _)| *other == error.key) {
+                error.help = Some(format!("rename it to `{name}`"));
+            }
+        }
         let file = match section.config_file.as_deref().map(|path| ProviderFile::open(path, zones)).transpose() {
             Ok(file) => file.unwrap_or_default(),
             Err(error) => {
@@ -432,6 +434,9 @@ mod tests {
             (json!({"endpoints": ["localhost:2379"]}), "http://host:port"),
             (json!({"endpoints": ["http://a", "https://b"]}), "mixed"),
             (json!({"endpoints": ["http://a"], "caFile": "x"}), "https://"),
+            (json!({"endpoints": ["https://a"], "ca": "x"}), "rename it to `caFile`"),
+            (json!({"endpoints": ["https://a"], "certificate": "x"}), "rename it to `certFile`"),
+            (json!({"endpoints": ["https://a"], "key": "x"}), "rename it to `keyFile`"),
             (json!({"endpoints": ["https://a"], "certFile": "x"}), "keyFile"),
             (json!({"endpoints": ["http://a"], "username": "x"}), "passwordFile"),
             (json!({"endpoints": ["http://a"], "lease": "5s"}), "lease"),

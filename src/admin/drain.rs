@@ -82,9 +82,8 @@ pub enum DrainSource {
     Admin,
 }
 
-/// The parameters of `/drain/CLUSTER`. A cluster has one drain for each combination of namespaces and records.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+/// The parameters of a drain. A cluster has one drain for each combination of namespaces and records.
+#[derive(Debug, Clone, Default)]
 pub struct DrainRequest {
     /// Comma-separated namespaces.
     pub namespaces: String,
@@ -124,7 +123,7 @@ pub enum DrainChange {
     Unchanged,
 }
 
-/// The response to `POST /drain/CLUSTER`.
+/// The response to `POST /clusters/CLUSTER/drain`.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct DrainResponse {
     /// What the request has done.
@@ -135,7 +134,7 @@ pub struct DrainResponse {
     pub drain: DrainSummary,
 }
 
-/// The response to `DELETE /drain/CLUSTER`.
+/// The response to `DELETE /clusters/CLUSTER/drain`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct UndrainResponse {
     /// The drains that were removed.

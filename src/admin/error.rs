@@ -77,7 +77,7 @@ impl ApiError {
         (self.status, challenge, body).into_response()
     }
 
-    /// Responds with the error as plain text, as the routes outside `/api/v1` do.
+    /// Responds with the error as plain text, for paths outside the API and the console.
     pub(crate) fn into_text(self) -> Response {
         self.respond(format!("{self}\n"))
     }

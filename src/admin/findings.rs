@@ -5,17 +5,27 @@ use mcdns_model::{
     check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity},
     collections::StableSort as _,
 };
-use mcdns_runtime::Problem;
+use mcdns_runtime::{Problem, ProblemList};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Admin, error::Result};
+/// Sorts problems as the API lists them: errors first.
+pub(crate) fn sorted(problems: ProblemList) -> Vec<Problem> {
+    let mut problems = problems.into_problems();
+    problems.stable_sort_by(|one, other| (one.severity, &one.diagnostic).cmp(&(other.severity, &other.diagnostic)));
+    problems
+}
 
-/// Returns all findings, sorted. This visits all records.
-pub(crate) async fn all(admin: &Admin) -> Result<Vec<Diagnostic>> {
-    let mut all: Vec<_> = admin.problems(true).await?.iter().map(|one| one.diagnostic.clone()).collect();
-    all.stable_sort();
-    Ok(all)
+/// Returns the problems with this severity that this namespace has to fix.
+pub(crate) fn matching<'a>(
+    problems: &'a [Problem],
+    severity: Option<Severity>,
+    namespace: Option<&str>,
+) -> impl Iterator<Item = &'a Problem> {
+    problems.iter().filter(move |problem| {
+        severity.is_none_or(|wanted| wanted == problem.severity)
+            && namespace.is_none_or(|wanted| problem.namespace() == Some(wanted))
+    })
 }
 
 /// One thing to report to a person. Sorted by place, then object, code and message.

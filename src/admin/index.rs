@@ -13,7 +13,7 @@ use mcdns_engine::{Engine, NameState, RecordSummary, ServedView, WorkloadState};
 use mcdns_model::{
     ClusterName, RecordId,
     check::Severity,
-    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    collections::{CollectBTree as _, SortedMap},
     view::View,
 };
 use mcdns_runtime::{Commit, Problem, ProblemList, State};
@@ -22,6 +22,7 @@ use tokio::sync::MutexGuard;
 use crate::{
     Admin,
     error::{ApiError, Result},
+    findings,
     pools::ClusterWorkloads,
     views,
 };
@@ -162,10 +163,7 @@ impl Admin {
     pub(crate) async fn index_with_findings(&self) -> Result<MutexGuard<'_, Index>> {
         let mut index = self.index().await?;
         if !index.pending.keeps_findings {
-            let mut findings = self.problems(false).await?.into_problems();
-            findings
-                .stable_sort_by(|one, other| (one.severity, &one.diagnostic).cmp(&(other.severity, &other.diagnostic)));
-            index.findings = findings;
+            index.findings = findings::sorted(self.problems(false).await?);
             index.pending.keeps_findings = true;
         }
         Ok(index)
@@ -252,10 +250,7 @@ impl Index {
         severity: Option<Severity>,
         namespace: Option<&str>,
     ) -> impl Iterator<Item = &Problem> {
-        self.findings.iter().filter(move |finding| {
-            severity.is_none_or(|wanted| wanted == finding.severity)
-                && namespace.is_none_or(|wanted| finding.namespace() == Some(wanted))
-        })
+        findings::matching(&self.findings, severity, namespace)
     }
 }
 

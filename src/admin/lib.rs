@@ -3,14 +3,13 @@
 //! ```text
 //!   request ─► access::guard ─┬─ /api/v1 (JSON) ───┐    one module per subject     ┌─ views and commands ─► runtime
 //!                             ├─ / and /ui (HTML) ─┼─► overview, names, drain, … ──┤
-//!                             └─ unversioned ──────┘                               └─ index, events, monitor ◄─ commits
+//!                             └─ probes, metrics ──┘                               └─ index, events, monitor ◄─ commits
 //! ```
 //!
 //! The port has its own thread. `/healthz`, `/readyz` and `/metrics` read only the runtime's status, so a busy engine
 //! does not delay them. Lists are read from an index, so a request does not delay the engine for long.
 //!
-//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes. The *unversioned*
-//! routes are those outside `/api/v1` and the console, such as `/explain`.
+//! A *commit* is the notice that the runtime sends each time it has processed a batch of changes.
 
 mod access;
 pub mod advice;

@@ -42,19 +42,15 @@ pub enum PlanFormat {
 }
 
 /// The query to the running program.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub struct PlanQuery {
     /// `text`, `json` or `markdown`.
-    #[serde(default)]
     pub output: PlanFormat,
     /// Only this publisher.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// Checksum of the plan to apply.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksum: Option<String>,
     /// Also apply held changes.
-    #[serde(default)]
     pub force: bool,
 }
 

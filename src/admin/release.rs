@@ -166,7 +166,7 @@ async fn release_changes(admin: &Admin, checksum: &str) -> Result<String> {
     }
 }
 
-pub(crate) async fn release_keys(admin: Arc<Admin>, checksum: String) -> Result<String> {
+async fn release_keys(admin: Arc<Admin>, checksum: String) -> Result<String> {
     let releases = admin.releases.as_ref().ok_or_else(|| not_held("no SkyDNS keys are watched, so none are held"))?;
     match tokio::time::timeout(LISTING_TIMEOUT, releases.release(&checksum)).await {
         Ok(Released::Keys(keys)) => Ok(format!(

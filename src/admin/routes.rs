@@ -1,83 +1,29 @@
-//! The router of the admin port, and the handlers of the *unversioned* routes: those outside `/api/v1` and the console,
-//! such as `/readyz` and `/drain/CLUSTER`. Their errors are plain text instead of JSON.
+//! The router of the admin port, and the routes for the kubelet and Prometheus.
 
-use std::{net::IpAddr, sync::Arc};
+use std::sync::Arc;
 
 use axum::{
-    Json, Router,
-    extract::{Path, Query, State},
+    Router,
+    extract::State,
     http::{StatusCode, header},
     middleware,
     response::{IntoResponse, Response},
-    routing::{get, post},
-};
-use mcdns_control::delegate::Permission;
-use mcdns_dns::RecordType;
-use serde::Deserialize;
-
-use crate::{
-    Admin,
-    access::{self, Caller, Operation},
-    api, console, cordon,
-    drain::{self, DrainRequest, DrainSource},
-    error::{ApiError, Result},
-    explain, parameters,
-    plan::{self, PlanQuery},
-    readiness, release,
-    scope::Scope,
-    simulate::{self, Action, SimulateQuery},
+    routing::get,
 };
 
-/// The unversioned routes never write to the host.
-const LOCAL: Option<Scope> = Some(Scope::Replica);
+use crate::{Admin, access, api, console, readiness};
 
 type Shared = State<Arc<Admin>>;
-
-#[derive(Debug, Deserialize)]
-struct NameQuery {
-    name: String,
-    #[serde(rename = "type")]
-    record_type: Option<RecordType>,
-    client: Option<IpAddr>,
-    view: Option<String>,
-}
 
 pub(crate) fn router(admin: Arc<Admin>) -> Router {
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(|State(admin): Shared| async move { readiness::report(&admin) }))
         .route("/metrics", get(exposition))
-        .route("/explain", get(explain))
-        .route("/history", get(history))
-        .route("/findings", get(|State(admin): Shared| async move { json(crate::findings::all(&admin).await) }))
-        .route("/drains", get(|State(admin): Shared| async move { json(drain::list(&admin).await) }))
-        .route("/holds", get(|State(admin): Shared| async move { json(release::list(&admin).await) }))
-        .route("/plan", get(plan).post(apply_plan))
-        .route("/cordon/{cluster}", post(cordon::<true>).delete(cordon::<false>))
-        .route("/drain/{cluster}", post(drain).delete(undrain))
-        .route("/release/{checksum}", post(release))
-        .route("/skydns/release/{word}", post(release_keys))
-        .route_layer(middleware::from_fn(parameters::check_unversioned))
         .nest("/api", api::router())
         .merge(console::router())
         .layer(middleware::from_fn_with_state(admin.clone(), access::guard))
         .with_state(admin)
-}
-
-fn json(result: Result<impl serde::Serialize>) -> Response {
-    result.map_or_else(refusal, |value| Json(value).into_response())
-}
-
-fn line(result: Result<String>) -> Response {
-    result.map_or_else(refusal, |text| (text + "\n").into_response())
-}
-
-/// Formats an error as text. The unversioned routes answer 403 where `/api/v1` answers 401.
-fn refusal(mut error: ApiError) -> Response {
-    if error.status == StatusCode::UNAUTHORIZED {
-        error.status = StatusCode::FORBIDDEN;
-    }
-    error.into_text()
 }
 
 async fn exposition(State(admin): Shared) -> Response {
@@ -85,76 +31,6 @@ async fn exposition(State(admin): Shared) -> Response {
         Ok(text) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}\n")).into_response(),
     }
-}
-
-async fn explain(State(admin): Shared, Query(query): Query<NameQuery>) -> Response {
-    json(explain::explain(&admin, &query.name, query.record_type, query.client, query.view).await)
-}
-
-async fn history(State(admin): Shared, Query(query): Query<NameQuery>) -> Response {
-    json(explain::history(&admin, Some(&query.name), None).await)
-}
-
-async fn plan(State(admin): Shared, Query(query): Query<PlanQuery>) -> Response {
-    // A GET changes nothing, whatever its parameters.
-    json(plan::answer(admin, PlanQuery { checksum: None, ..query }).await)
-}
-
-async fn apply_plan(State(admin): Shared, caller: Caller, Query(query): Query<PlanQuery>) -> Response {
-    if query.checksum.is_none() {
-        return (StatusCode::BAD_REQUEST, "give the checksum of the plan to apply\n").into_response();
-    }
-    json(admin.act(&caller, Permission::Release, plan::answer(admin.clone(), query)).await)
-}
-
-async fn cordon<const CORDONED: bool>(State(admin): Shared, caller: Caller, Path(cluster): Path<String>) -> Response {
-    let action = cordon::set(admin.clone(), cluster.clone(), CORDONED.then(String::new), LOCAL);
-    let operation = if CORDONED { Operation::Cordon(&cluster) } else { Operation::Uncordon(&cluster) };
-    line(admin.operate(&caller, operation, action).await.map(|done| done.text(&cluster)))
-}
-
-async fn drain(
-    State(admin): Shared,
-    caller: Caller,
-    Path(cluster): Path<String>,
-    Query(request): Query<DrainRequest>,
-) -> Response {
-    let shared = admin.clone();
-    if !request.dry_run {
-        let action = drain::start(shared, cluster.clone(), request, LOCAL);
-        return json(admin.operate(&caller, Operation::Drain(&cluster), action).await);
-    }
-    let DrainRequest { namespaces, records, to, over, ttl, .. } = request;
-    let action = Action::Drain;
-    let to = to.map(|to| to.to_string());
-    let query = SimulateQuery { action, cluster, region: String::new(), namespaces, records, to, over, ttl };
-    json(admin.act(&caller, Permission::Drain, async move { simulate::simulate(&shared, query).await }).await)
-}
-
-async fn undrain(
-    State(admin): Shared,
-    caller: Caller,
-    Path(cluster): Path<String>,
-    Query(request): Query<DrainRequest>,
-) -> Response {
-    let shared = admin.clone();
-    if !request.dry_run {
-        let action = drain::remove(shared, cluster.clone(), request, LOCAL);
-        return json(admin.operate(&caller, Operation::Undrain(&cluster), action).await);
-    }
-    let preview = async move { Ok(request.select(&cluster, drain::list(&shared).await?, &DrainSource::Admin)) };
-    json(admin.act(&caller, Permission::Undrain, preview).await)
-}
-
-async fn release(State(admin): Shared, caller: Caller, Path(checksum): Path<String>) -> Response {
-    let action = release::release(admin.clone(), checksum.clone());
-    let released = admin.operate(&caller, Operation::Release(&checksum), action).await;
-    line(released.map(|released| released.message))
-}
-
-async fn release_keys(State(admin): Shared, caller: Caller, Path(checksum): Path<String>) -> Response {
-    let action = release::release_keys(admin.clone(), checksum.clone());
-    line(admin.operate(&caller, Operation::Release(&checksum), action).await)
 }
 
 #[cfg(test)]
@@ -186,17 +62,6 @@ mod tests {
         }
         for peer in ["10.0.3.7:5000", "[2001:db8::7]:5000", "[::ffff:10.0.3.7]:5000"] {
             for request in [
-                "POST /cordon/c1",
-                "DELETE /cordon/c1",
-                "POST /drain/c1",
-                "DELETE /drain/c1",
-                "POST /release/x",
-                "POST /skydns/release/x",
-                "POST /plan?checksum=x",
-            ] {
-                assert_eq!(send(peer, request).await, Some(403), "{request} from {peer}");
-            }
-            for request in [
                 "POST /api/v1/clusters/c1/cordon",
                 "DELETE /api/v1/clusters/c1/cordon",
                 "POST /api/v1/clusters/c1/drain",
@@ -227,7 +92,7 @@ mod tests {
     async fn probes_and_metrics_do_not_wait_for_the_engine() {
         let (runtime, _inbox) = mcdns_runtime::RuntimeHandle::new();
         let send = |request| status(Admin::new(runtime.clone()).unwrap(), "10.0.3.7:5000", Arrival::Plain, request);
-        assert_eq!(send("GET /findings").await, None);
+        assert_eq!(send("GET /api/v1/findings").await, None);
         assert_eq!(send("GET /readyz").await, Some(503));
         assert_eq!(send("GET /metrics").await, Some(200));
     }

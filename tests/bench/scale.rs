@@ -158,7 +158,7 @@ fn start(setup: &Setup, directory: &Path, accepts_updates: bool) -> anyhow::Resu
     arguments.extend(accepts_updates.then(|| format!("--state-dir={}", directory.with_file_name("state").display())));
     let mut server = Server::start(&setup.mcdns, &arguments, address, None, &log)?;
     let started = Instant::now();
-    while ask(admin, "GET /findings").is_err() {
+    while ask(admin, "GET /api/v1/findings?exact=true&limit=1").is_err() {
         server.check(&log)?;
         ensure!(started.elapsed() < DEADLINE, "no findings after {DEADLINE:?}");
         thread::sleep(Duration::from_millis(20));

@@ -2,7 +2,7 @@
 
 use std::{fs, net::UdpSocket, path::Path, thread, time::Duration};
 
-use crate::program::{Program, Scratch, edit, eventually, load, replace, repository, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, edit, eventually, load, replace, repository, text, until_equal};
 
 const CLOUD: &str = "deploy/demo/two-regions";
 const METAL: &str = "deploy/demo/bare-metal";
@@ -258,7 +258,7 @@ fn a_broken_file_keeps_its_last_good_state_until_it_is_mended() {
     replace(&file, &good.replace("ingress:", "ingress: [").replace("ready: true", "ready: false"));
     program.until_log_has("error[syntax]");
     assert_eq!(program.data(WEB_OHIO_A), ["192.0.2.11", "192.0.2.12"]);
-    eventually("the admin port tells of it", || match program.page("/findings") {
+    eventually("the admin port tells of it", || match program.page(FINDINGS) {
         (200, findings) if findings.contains("members/ohio-1/web.yaml") => Ok(()),
         (code, findings) => Err(format!("{code}: {findings}")),
     });
@@ -268,7 +268,7 @@ fn a_broken_file_keeps_its_last_good_state_until_it_is_mended() {
         &good.replace("a1f0web-1111.elb.us-east-2.amazonaws.test", "d4c3pay-4444.elb.us-east-2.amazonaws.test"),
     );
     program.until_data(WEB_OHIO_A, &["192.0.2.41"]);
-    until_equal("nothing is wrong any more", &(200, "[]".to_owned()), || program.page("/findings"));
+    until_equal("nothing is wrong any more", &Vec::new(), || program.findings());
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn a_cluster_that_goes_unready_keeps_its_targets_while_grace_lasts() {
     let good = fs::read_to_string(&clusters).expect("a file");
     replace(&clusters, &unready(&good, "ohio-1"));
     eventually("the cluster is known to be unready", || {
-        let findings = program.page("/findings").1;
+        let findings = program.page(FINDINGS).1;
         if findings.contains("\"cluster-unready\"") { Ok(()) } else { Err(findings) }
     });
     assert_eq!(program.data(WEB_OHIO_A), ["192.0.2.11", "192.0.2.12"]);
@@ -319,7 +319,7 @@ fn a_cluster_that_has_been_unready_for_long_is_withdrawn_at_once() {
     );
     // All three: every cluster with targets is unready, so all stay.
     eventually("the finding is reported", || {
-        let findings = program.page("/findings").1;
+        let findings = program.page(FINDINGS).1;
         if findings.contains("\"all-down\"") { Ok(()) } else { Err(findings) }
     });
     assert_eq!(program.data(WEB).len(), 4);

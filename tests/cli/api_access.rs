@@ -41,7 +41,7 @@ fn an_action_needs_a_token_of_the_file_and_is_logged_with_its_holder() {
     {
         assert_eq!(curl_api(&program, CORDON, more).0, 401, "{more:?}");
     }
-    assert_eq!(curl(&["--request", "POST", &format!("http://{}/cordon/ohio-1", program.admin)]).0, 403);
+    assert_eq!(curl_api(&program, &format!("{CORDON}?scope=replica"), &[]).0, 401);
     assert_eq!(program.api("GET clusters")[0]["cordoned"], false);
     assert_eq!(curl_api(&program, CORDON, &BEARER).0, 200);
     assert_eq!(program.api("GET clusters")[0]["cordoned"], true);
@@ -63,9 +63,15 @@ fn an_action_needs_a_token_of_the_file_and_is_logged_with_its_holder() {
 fn a_setting_protects_all_reads_except_probes_and_metrics() {
     let scratch = Scratch::new();
     let program = start(&scratch, "trustLoopback: false, authenticate: all");
-    for path in
-        ["/", "/ui/names", "/api/v1/names", "/api/v1/events", "/api/v1/openapi.json", "/findings", "/explain?name=a"]
-    {
+    for path in [
+        "/",
+        "/ui/names",
+        "/api/v1/names",
+        "/api/v1/events",
+        "/api/v1/openapi.json",
+        "/api/v1/findings",
+        "/api/v1/explain?name=a",
+    ] {
         let (code, body) = program.page(path);
         assert!(code == 401 && !body.contains("example.com") && !body.contains("ohio"), "{path}: {code} {body}");
     }

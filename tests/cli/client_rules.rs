@@ -7,6 +7,7 @@ use std::fs;
 use support::countries::{Country, write_database};
 
 use crate::program::{
+    FINDINGS,
     dnssec::{Security, Unbound, field},
     run,
     site::{APEX, Site},
@@ -105,7 +106,7 @@ fn the_country_of_a_resolver_applies_only_to_its_private_clients() {
 fn rules_follow_the_database_and_keep_the_last_good_one() {
     let site = site();
     let program = site.start();
-    let has_finding = |part: &str| program.page("/findings").1.contains(part);
+    let has_finding = |part: &str| program.page(FINDINGS).1.contains(part);
     until_equal("the missing database is reported", &true, || has_finding("no database with countries"));
     assert_eq!(program.data(&from(0)), OHIO);
 

@@ -1,4 +1,5 @@
-//! Checks that the state directories, flags, settings, admin routes and metrics of release 976648e still work.
+//! Checks that the state directories, flags, settings and metrics of release 976648e still work, and that its admin
+//! routes have successors.
 
 mod linked_site;
 mod release_13779453;
@@ -58,7 +59,7 @@ fn run_restores_a_checkpoint_without_a_journal() {
 fn run_restores_history() {
     let fixture = Fixture::new("run");
     let parse = |json: &str| serde_json::from_str::<Vec<Value>>(json).expect("a JSON array");
-    let actual = parse(&fixture.start().page(&format!("/history?name={CHECKOUT}")).1);
+    let actual = parse(&fixture.start().page(&format!("/api/v1/history?name={CHECKOUT}")).1);
     let expected = parse(&read("run/history.json"));
     assert_eq!(actual.len(), expected.len(), "{actual:?}");
     for (actual, expected) in actual.iter().zip(&expected) {
@@ -103,13 +104,25 @@ fn settings_are_accepted() {
     }
 }
 
+/// The route that does what a route of the release did.
+fn successor(method: &str, path: &str) -> String {
+    match (method, path) {
+        (_, "/healthz" | "/readyz" | "/metrics") => path.to_owned(),
+        (_, "/cordon/ohio-1") => "/api/v1/clusters/ohio-1/cordon?scope=replica".to_owned(),
+        (_, "/skydns/release/word") => "/api/v1/holds/word/release".to_owned(),
+        ("POST", "/plan?output=json") => "/api/v1/plan".to_owned(),
+        _ => format!("/api/v1{path}"),
+    }
+}
+
 #[test]
-fn admin_routes_answer() {
+fn admin_routes_have_successors() {
     let fixture = Fixture::new("run");
     let program = fixture.start();
     for line in read("routes.txt").lines() {
         let fields: Vec<_> = line.splitn(4, ' ').collect();
         let [method, path, status, part] = fields.try_into().expect("four fields");
+        let path = successor(method, path);
         eventually(line, || {
             let host = format!("Host: {}\r\n", program.admin);
             let (code, body) = request(program.admin, &format!("{method} {path}"), &host, "");

@@ -31,7 +31,7 @@ fn at(program: &Program, line: &str) -> Finished {
 }
 
 fn drains(program: &Program) -> Vec<Value> {
-    serde_json::from_str(&program.page("/drains").1).expect("JSON")
+    serde_json::from_str(&program.page("/api/v1/drains").1).expect("JSON")
 }
 
 #[track_caller]
@@ -235,24 +235,23 @@ fn an_empty_or_unknown_parameter_never_widens_an_action() {
     let scratch = Scratch::new();
     let program = Program::run(&federation(&scratch));
     let send = |line: &str, body| request(program.admin, line, "", body).0;
-    // Earlier releases of the command send this. Other clients have a User-Agent.
-    let earlier = "clusters/tokyo-1/drain?namespaces=shop&records=&scope=replica";
-    assert_eq!(program.api_with(&format!("POST {earlier}"), "").1["parameter"], "records");
-    assert_eq!(send(&format!("POST /api/v1/{earlier}"), ""), 200);
-    for route in ["/api/v1/clusters/tokyo-1/drain", "/drain/tokyo-1"] {
-        for method in ["POST", "DELETE"] {
-            for query in ["records=", "records", "namespaces=", "namespaces=&records=", "to=", "record=web"] {
-                assert_eq!(send(&format!("{method} {route}?{query}"), ""), 400, "{method} {route}?{query}");
-            }
-            assert_eq!(send(&format!("{method} {route}"), r#"{"records": "web"}"#), 400, "{method} {route}");
+    let empty = "POST clusters/tokyo-1/drain?namespaces=shop&records=&scope=replica";
+    assert_eq!(program.api_with(empty, "").1["parameter"], "records");
+    let route = "/api/v1/clusters/tokyo-1/drain";
+    assert_eq!(send(&format!("POST {route}?namespaces=shop&scope=replica"), ""), 200);
+    for method in ["POST", "DELETE"] {
+        for query in ["records=", "records", "namespaces=", "namespaces=&records=&scope=replica", "to=", "record=web"] {
+            assert_eq!(send(&format!("{method} {route}?{query}"), ""), 400, "{method} {route}?{query}");
         }
+        assert_eq!(send(&format!("{method} {route}"), r#"{"records": "web"}"#), 400, "{method} {route}");
     }
     for line in [
-        "DELETE /drain/tokyo-1?to=ohio-1",
-        "POST /cordon/tokyo-1?dryRun=true",
-        "POST /cordon/tokyo-1?scope=host",
-        "POST /release/0?dryRun=true",
-        "POST /plan?checksum=0&too=etcd",
+        "DELETE /api/v1/clusters/tokyo-1/drain?to=ohio-1",
+        "POST /api/v1/clusters/tokyo-1/drain?dryRun=true",
+        "POST /api/v1/clusters/tokyo-1/cordon?dryRun=true",
+        "POST /api/v1/clusters/tokyo-1/cordon?scope=host",
+        "POST /api/v1/holds/0/release?dryRun=true",
+        "POST /api/v1/plan?checksum=0&too=etcd",
         "POST /api/v1/plan?checksum=0&to=",
     ] {
         assert_eq!(send(line, ""), 400, "{line}");

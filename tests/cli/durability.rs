@@ -9,7 +9,9 @@ use std::{
 
 use serde_json::json;
 
-use crate::program::{PATIENCE, Program, Scratch, mcdns, request, text};
+use crate::program::{FINDINGS, PATIENCE, Program, Scratch, mcdns, request, text};
+
+const CORDON: &str = "POST /api/v1/clusters/berlin/cordon?scope=replica";
 
 /// A server with a webhook, a state directory and one cluster.
 struct Fixture {
@@ -76,11 +78,11 @@ fn acknowledged_writes_survive_a_kill() {
 fn an_acknowledged_cordon_survives_a_kill() {
     let fixture = Fixture::new();
     let program = fixture.start();
-    assert_eq!(request(program.admin, "POST /cordon/berlin", "", "").0, 200);
+    assert_eq!(request(program.admin, CORDON, "", "").0, 200);
     program.kill();
     // A readable directory would report the cluster again, which ends a local cordon.
     fs::rename(fixture.scratch.path("federation"), fixture.scratch.path("away")).expect("renamed");
-    assert!(fixture.start().page("/findings").1.contains("cluster-cordoned"));
+    assert!(fixture.start().page(FINDINGS).1.contains("cluster-cordoned"));
 }
 
 #[cfg(target_os = "linux")]
@@ -102,7 +104,7 @@ fn a_write_to_a_full_disk_is_refused_and_leaves_no_trace() {
         assert!(!is_served(&program, label));
         assert!(!request(program.webhook(), "GET /records", "", "").1.contains(label));
     }
-    assert_eq!(request(program.admin, "POST /cordon/berlin", "", "").0, 507);
+    assert_eq!(request(program.admin, CORDON, "", "").0, 507);
     assert!(program.page("/readyz").1.contains("observations.journal"));
     limit_files(getrlimit(Resource::Fsize).current);
     assert_eq!(create(&program, "retried").0, 204);
@@ -128,7 +130,7 @@ fn damage_keeps_names_and_serial_and_shows_in_monitoring() {
     let program = fixture.start();
     assert!(is_served(&program, "a"));
     assert!(program.serial("example.org") >= serial);
-    let findings: Vec<serde_json::Value> = serde_json::from_str(&program.page("/findings").1).expect("JSON");
+    let findings = program.findings();
     let unreadable = findings.iter().filter(|finding| finding["code"] == "unreadable");
     let files: Vec<_> = unreadable.filter_map(|finding| finding["place"]["file"].as_str()).collect();
     assert_eq!(files, [text(&journal), text(&fixture.state.join("serials"))]);
@@ -145,9 +147,9 @@ fn both_ports_refuse_what_a_web_page_could_send() {
         ("Content-Type: text/plain\r\n", 415),
     ] {
         assert_eq!(request(program.webhook(), "POST /records", header, &creation("a")).0, status, "{header}");
-        assert_eq!(request(program.admin, "POST /cordon/berlin", header, "").0, status, "{header}");
+        assert_eq!(request(program.admin, CORDON, header, "").0, status, "{header}");
     }
-    assert!(!is_served(&program, "a") && !program.page("/findings").1.contains("cluster-cordoned"));
+    assert!(!is_served(&program, "a") && !program.page(FINDINGS).1.contains("cluster-cordoned"));
 }
 
 #[test]

@@ -143,7 +143,9 @@ fn the_estimated_tokens_are_those_that_route_53_charges(#[case] targets: Targets
     let mut expect_charge = |estimate: &Value| {
         total += estimate["tokens"].as_u64().expect("tokens");
         until_equal("the tokens are charged", &total, || fixture.charged());
-        until_equal("nothing is left", &true, || program.page("/plan").1.contains(": 0 to create, 0 to replace, 0 to"));
+        until_equal("nothing is left", &true, || {
+            program.page("/api/v1/plan").1.contains(": 0 to create, 0 to replace, 0 to")
+        });
         assert_eq!(fixture.charged(), total);
     };
     expect_charge(&first);

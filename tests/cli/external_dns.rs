@@ -4,7 +4,7 @@ use std::fs;
 
 use support::external_dns::{Connector, Endpoint};
 
-use crate::program::{Finished, Program, Scratch, finish, text};
+use crate::program::{FINDINGS, Finished, Program, Scratch, finish, text};
 
 const FIRST: &[&str] = &[
     "www.example.net 60 A 192.0.2.1 192.0.2.2",
@@ -142,7 +142,7 @@ fn a_change_that_cannot_be_made_ends_nobody_and_holds_up_no_other() {
         assert_eq!(program.dig("cname-www.example.net TXT").status, "NXDOMAIN");
         assert_eq!(program.data("late.example.net A"), ["192.0.2.3"]);
         assert_eq!(program.dig(&format!("{long} A")).status, "NXDOMAIN");
-        let (_, findings) = program.page("/findings");
+        let (_, findings) = program.page(FINDINGS);
         assert!(findings.contains("a CNAME must be the only record of its name"), "{findings}");
         assert!(findings.contains("its ownership record `a-nnn"), "{findings}");
     }

@@ -5,7 +5,7 @@ use std::{
     io::Write,
 };
 
-use crate::program::{Program, Scratch, edit, replace, repository, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, edit, replace, repository, text, until_equal};
 
 const EXAMPLE: &str = "zones/examples/example.com.zone";
 
@@ -198,7 +198,7 @@ fn a_master_file_that_is_away_at_a_restart_takes_no_zone_along() {
     for name in ["ns1.example.com", "ns1.example.net"] {
         assert_eq!(program.data(name), ["192.0.2.53"]);
     }
-    assert!(program.page("/findings").1.contains("cannot be read"));
+    assert!(program.page(FINDINGS).1.contains("cannot be read"));
 }
 
 #[test]

@@ -196,9 +196,13 @@ fn who_reaches_an_open_admin_port_over_the_network_looks_and_changes_nothing() {
     });
     if let Ok(here) = towards_others {
         let admin = std::net::SocketAddr::new(here.ip(), port);
-        for change in ["POST /cordon/ohio-1", "DELETE /cordon/ohio-1", "POST /plan?checksum=0&force=true"] {
+        for change in [
+            "POST /api/v1/clusters/ohio-1/cordon",
+            "DELETE /api/v1/clusters/ohio-1/cordon",
+            "POST /api/v1/plan?checksum=0&force=true",
+        ] {
             let refused = asked(admin, change, "Content-Length: 0\r\n");
-            assert!(refused.starts_with("HTTP/1.1 403 ") && refused.contains("through loopback"), "{refused}");
+            assert!(refused.starts_with("HTTP/1.1 401 ") && refused.contains("through loopback"), "{refused}");
         }
         assert_eq!(addresses(&program), everything);
         let ready = asked(admin, "GET /readyz", "");
@@ -221,7 +225,7 @@ fn a_replica_that_was_asked_keeps_the_cordon_over_a_restart_until_the_host_speak
     assert!(told.stderr.contains("also after a restart"), "{}", told.stderr);
     let without = addresses(&program);
     assert!(without.len() < everything.len(), "{without:?}");
-    let refused = from_a_browser(program.admin, "DELETE /cordon/ohio-1");
+    let refused = from_a_browser(program.admin, "DELETE /api/v1/clusters/ohio-1/cordon");
     assert!(refused.starts_with("HTTP/1.1 403 "), "{refused}");
     assert_eq!(addresses(&program), without);
 

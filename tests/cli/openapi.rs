@@ -63,6 +63,7 @@ fn every_operation_answers_as_the_openapi_document_says() {
         (&program, "delete /clusters/{cluster}/cordon", ""),
         (&program, "get /holds", ""),
         (&program, "get /findings", ""),
+        (&program, "get /findings", "exact=true"),
         (&program, "get /publishers", ""),
         (&program, "get /plan", "output=json"),
         (&program, "post /plan", "checksum=0"),

@@ -7,7 +7,7 @@ use std::{
 
 use support::primary::{KEY_SETTINGS, Kind, Primary};
 
-use crate::program::{Program, Scratch, edit, eventually, run, text};
+use crate::program::{FINDINGS, Program, Scratch, edit, eventually, run, text};
 
 const PARENT: &str = "example.com";
 const ZONE: &str = "gslb.eu.example.com";
@@ -43,10 +43,10 @@ fn a_manual_delegation_is_reported_adopted_and_followed() {
         bind.section()
     );
     fs::write(&file, settings).expect("written");
-    let (arguments, explain) = ([text(&directory), "--settings", text(&file)], format!("/explain?name={ZONE}"));
+    let (arguments, explain) = ([text(&directory), "--settings", text(&file)], format!("/api/v1/explain?name={ZONE}"));
 
     let (serial, program) = (bind.serial(PARENT), Program::run_with(&arguments));
-    until_page_has(&program, "/findings", "set `adopt: true`");
+    until_page_has(&program, FINDINGS, "set `adopt: true`");
     until_page_has(&program, &explain, "NotOurs");
     program.stop();
     edit(&file, "adopt: false", "adopt: true");
@@ -124,7 +124,7 @@ fn a_published_zone_follows_changes_until_it_can_be_delegated() {
 
     edit(&file, "zones:", "delegate:");
     let program = Program::run_with(&arguments);
-    until_page_has(&program, "/findings", "has no address in");
+    until_page_has(&program, FINDINGS, "has no address in");
     edit(&endpoint, "192.0.2.1", "192.0.2.2");
     until_www(&["192.0.2.2"]);
     edit(&domain, "missing.", "ns1.gslb.");

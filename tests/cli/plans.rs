@@ -12,7 +12,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{RecordSet, Route53, Routing};
 
-use crate::program::{Program, Scratch, finish, mcdns, replace, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, finish, mcdns, replace, text, until_equal};
 
 const LOAD_BALANCER: &str = "a-1.us-east-2.elb.amazonaws.com";
 
@@ -145,10 +145,10 @@ fn the_server_reports_occluded_names_and_answers_a_bare_get() {
         Fixture::new(&json!([entry("a.sub.example.com", "A", "192.0.2.1"), entry("b.example.com", "A", "x")]));
     fixture.service.put_foreign(&fixture.zone, RecordSet::new("sub.example.com", "NS", 60, &["ns.example.net."]));
     let program = fixture.run();
-    until_equal("the finding appears", &true, || program.page("/findings").1.contains("\"zone-occluded\""));
-    let (status, body) = program.page("/plan");
+    until_equal("the finding appears", &true, || program.page(FINDINGS).1.contains("\"zone-occluded\""));
+    let (status, body) = program.page("/api/v1/plan");
     assert!(status == 200 && body.contains("skipped a.sub.example.com.") && body.contains("foreign-rrset"), "{body}");
-    assert!(program.page("/plan?to=other").1.contains("there is no publisher other"));
+    assert!(program.page("/api/v1/plan?to=other").1.contains("there is no publisher other"));
 }
 
 #[rstest]

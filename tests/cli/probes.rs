@@ -10,7 +10,7 @@ use std::{
 };
 
 use crate::program::{
-    Program, Scratch,
+    FINDINGS, Program, Scratch,
     backend::{STOPPED, backend},
     certificate::certify,
     edit, eventually, finish, replace, run, text, tool, until_equal, until_page_has,
@@ -85,7 +85,7 @@ fn answers_follow_the_backends_and_never_become_empty() {
     program.until_data(WEB, &ADDRESSES[1..]);
     fixture.set(1, 503);
     program.until_data(WEB, &ADDRESSES);
-    let findings = until_page_has(&program, "/findings", "HTTP status 503");
+    let findings = until_page_has(&program, FINDINGS, "HTTP status 503");
     assert!(!findings.contains("secret") && !program.log().contains("secret"), "{findings}");
     fixture.set(0, 200);
     program.until_data(WEB, &ADDRESSES[..1]);
@@ -96,7 +96,7 @@ fn a_restart_keeps_a_failing_address_out_and_empties_nothing() {
     let fixture = Fixture::new();
     fixture.set(0, STOPPED);
     let program = fixture.start();
-    until_page_has(&program, "/findings", "fails its health check");
+    until_page_has(&program, FINDINGS, "fails its health check");
     program.until_data(WEB, &ADDRESSES[1..]);
     program.stop().expect_code(0);
 
@@ -124,7 +124,7 @@ fn a_new_retry_interval_keeps_a_failing_address_out() {
     until_page_has(&program, "/api/v1/probes?verdict=Failing", "200ms");
     program.until_data(WEB, &ADDRESSES[1..]);
     fixture.set(1, 503);
-    until_page_has(&program, "/findings", "HTTP status 503");
+    until_page_has(&program, FINDINGS, "HTTP status 503");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     estimates::{Fixture, Targets},
-    program::{finish, replace, run, until_equal},
+    program::{FINDINGS, finish, replace, run, until_equal},
     traffic::parsed,
 };
 
@@ -105,7 +105,7 @@ fn removed_levels_are_held_until_they_are_released() {
     };
     publish(&fixture, &["global", "region", "availabilityZone"]);
     let program = fixture.start();
-    until_equal("all is published", &true, || program.page("/plan").1.contains(": 0 to create"));
+    until_equal("all is published", &true, || program.page("/api/v1/plan").1.contains(": 0 to create"));
     program.stop();
     let before = levels();
 
@@ -113,7 +113,7 @@ fn removed_levels_are_held_until_they_are_released() {
     let plan = parsed(&finish(&mut fixture.command(&["plan", "-o", "json"])).expect_code(1));
     let checksum = plan["plans"][0]["held"][0]["checksum"].as_str().expect("a hold");
     let program = fixture.start();
-    until_equal("the server holds the same changes", &true, || program.page("/findings").1.contains(checksum));
+    until_equal("the server holds the same changes", &true, || program.page(FINDINGS).1.contains(checksum));
     assert_eq!(levels(), before);
 
     let admin = program.admin.to_string();
@@ -123,11 +123,11 @@ fn removed_levels_are_held_until_they_are_released() {
     });
     until_equal("the finding has the new checksum", &true, || {
         let plan = parsed(&run(&["plan", "--admin", &admin, "-o", "json"]));
-        plan["plans"][0]["held"][0]["checksum"].as_str().is_some_and(|new| program.page("/findings").1.contains(new))
+        plan["plans"][0]["held"][0]["checksum"].as_str().is_some_and(|new| program.page(FINDINGS).1.contains(new))
     });
     run(&["uncordon", "ohio-1", "--admin", &admin]).expect_code(0);
     until_equal("they fail back", &true, || {
-        let plan = program.page("/plan").1;
+        let plan = program.page("/api/v1/plan").1;
         plan.contains(checksum) && plan.contains(", 0 to replace")
     });
     run(&["plan", "--admin", &admin, "--apply", "--force", "--checksum", checksum]).expect_code(0);

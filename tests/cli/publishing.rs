@@ -47,8 +47,7 @@ fn until_in_sync(program: &Program) {
 }
 
 fn findings(program: &Program) -> Vec<(String, String)> {
-    let (_, body) = program.page("/findings");
-    let findings: Vec<serde_json::Value> = serde_json::from_str(&body).expect("JSON");
+    let findings = program.findings();
     let word = |finding: &serde_json::Value, key: &str| finding[key].as_str().unwrap_or_default().to_owned();
     let all = findings.iter().map(|finding| (word(finding, "code"), word(finding, "object")));
     all.filter(|(code, _)| code.contains("publish")).collect()

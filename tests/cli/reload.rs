@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use crate::program::{Program, Scratch, eventually, replace, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, eventually, replace, text, until_equal};
 use rustix::process::Signal;
 
 const DEMO: &str = "deploy/demo/two-regions";
@@ -43,9 +43,7 @@ impl Fixture {
 
 /// Messages of findings on the admin port that are about settings.
 fn findings(program: &Program) -> Vec<(String, String)> {
-    let (code, body) = program.page("/findings");
-    assert_eq!(code, 200);
-    let findings: Vec<serde_json::Value> = serde_json::from_str(&body).expect("JSON");
+    let findings = program.findings();
     let of_settings = findings.iter().filter(|finding| {
         ["refused-setting", "syntax", "unreadable", "next-start", "short-secret"]
             .contains(&finding["code"].as_str().unwrap_or_default())
@@ -122,7 +120,7 @@ fn a_master_file_with_an_error_leaves_its_zone_as_it_was_until_it_is_right() {
     program.until_data("www.static.example", &["192.0.2.80"]);
     let good = fs::read_to_string(&file).expect("a zone");
     let serial = |content: &str| content.replace(" 1 3600 ", " 2 3600 ");
-    let is_told = |program: &Program| program.page("/findings").1.contains("static.zone");
+    let is_told = |program: &Program| program.page(FINDINGS).1.contains("static.zone");
     for bad in [good.replace("A 192.0.2.80", "A 192.0.2."), format!("{good}$INCLUDE missing.zone\n")] {
         replace(&fixture.scratch.path("static.zone"), &serial(&bad));
         until_equal("the fault is told", &true, || is_told(&program));
@@ -153,7 +151,7 @@ fn a_master_file_that_cannot_be_used_at_a_restart_costs_no_name() {
         }
         let program = run(text(&state));
         assert_eq!(program.data("www.static.example"), ["192.0.2.80"], "{bad:?}");
-        assert!(program.page("/findings").1.contains("static.zone"));
+        assert!(program.page(FINDINGS).1.contains("static.zone"));
         replace(&fixture.scratch.path("static.zone"), &good.replace("192.0.2.80", "192.0.2.81"));
         program.until_data("www.static.example", &["192.0.2.81"]);
         replace(&fixture.scratch.path("static.zone"), &good);
@@ -166,10 +164,10 @@ fn a_master_file_that_cannot_be_used_at_a_restart_costs_no_name() {
     assert_eq!(program.data("www.static.example"), ["192.0.2.80"]);
     fixture.write(&format!("serve: {{zones: [{{apex: static.example, file: {file}}}]}}\n"));
     program.signal(Signal::HUP);
-    until_equal("nothing is wrong", &false, || program.page("/findings").1.contains("missing.zone"));
+    until_equal("nothing is wrong", &false, || program.page(FINDINGS).1.contains("missing.zone"));
     fixture.write("serve: {zones: [{apex: static.example, file: missing.zone}]}\n");
     program.signal(Signal::HUP);
-    until_equal("the fault is told", &true, || program.page("/findings").1.contains("missing.zone"));
+    until_equal("the fault is told", &true, || program.page(FINDINGS).1.contains("missing.zone"));
     assert_eq!(program.data("www.static.example"), ["192.0.2.80"]);
     drop(program);
     fixture.write(&format!("serve: {{zones: [{{apex: static.example, file: {file}}}]}}\n"));

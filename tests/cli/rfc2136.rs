@@ -59,7 +59,7 @@ fn changes_reach_bind_and_a_restart_writes_nothing() {
     for (value, is_rejected) in [(SECRET_BASE64.replace('M', "N"), true), (SECRET_BASE64.to_owned(), false)] {
         replace(&secret, &value);
         program.signal(Signal::HUP);
-        until_equal("the new secret is used", &is_rejected, || program.page("/plan").1.contains("BADSIG"));
+        until_equal("the new secret is used", &is_rejected, || program.page("/api/v1/plan").1.contains("BADSIG"));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::program::{Program, run, text};
+use crate::program::{FINDINGS, Program, run, text};
 
 #[test]
 fn lists_sizes_and_durations_are_read_as_elsewhere() {
@@ -26,6 +26,6 @@ fn a_flag_takes_several_zones_and_a_password_stays_out_of_the_log() {
     for zone in ["a.example", "b.example"] {
         assert_eq!(program.dig(&format!("www.{zone} A")).status, "SERVFAIL");
     }
-    let shown = [program.log(), program.page("/findings").1, program.page("/readyz").1].concat();
+    let shown = [program.log(), program.page(FINDINGS).1, program.page("/readyz").1].concat();
     assert!(shown.contains("passwordFile") && !shown.contains("hush"), "{shown}");
 }

@@ -1,12 +1,12 @@
 //! Keys of SkyDNS in a real etcd, as an operator meets them.
 
-use crate::program::{Program, eventually, run, until_equal};
+use crate::program::{FINDINGS, Program, eventually, run, until_equal};
 use support::etcd::Etcd;
 
 /// What the finding tells the operator to do.
 fn command(program: &Program) -> String {
     eventually("the loss is a finding", || {
-        let (_, findings) = program.page("/findings");
+        let (_, findings) = program.page(FINDINGS);
         let (_, behind) = findings.split_once("if that is intended: mcdns ").ok_or_else(|| findings.clone())?;
         behind.split_once(',').map(|(command, _)| command.to_owned()).ok_or(findings)
     })
@@ -42,7 +42,7 @@ async fn keys_that_are_meant_to_go_are_released_by_the_command_that_the_finding_
     assert!(done.summary().contains("12 keys"), "{}", done.summary());
     program.until_data("n1.example.org A", &[]);
     assert_eq!(program.dig("n1.example.org A").status, "NXDOMAIN");
-    until_equal("nothing is held any more", &false, || program.page("/findings").1.contains("held"));
+    until_equal("nothing is held any more", &false, || program.page(FINDINGS).1.contains("held"));
     let again = run(&words).expect_code(2);
     assert!(again.stderr.contains("no SkyDNS keys are held"), "{}", again.summary());
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::program::{Program, Scratch, run, text};
+use crate::program::{FINDINGS, Program, Scratch, run, text};
 
 #[test]
 fn a_master_file_is_enough_and_no_source_is_refused() {
@@ -17,5 +17,5 @@ fn a_master_file_is_enough_and_no_source_is_refused() {
     let program = Program::run_with(&["--settings", text(&file)]);
     assert_eq!(program.dig("example.com SOA").answer.len(), 1);
     assert_eq!(program.page("/readyz").0, 200);
-    assert!(!program.page("/findings").1.contains("empty-federation"));
+    assert!(!program.page(FINDINGS).1.contains("empty-federation"));
 }

@@ -146,7 +146,7 @@ fn a_change_in_one_view_raises_the_serial_and_a_restart_does_not() {
     program.until_data(&format!("vault.example.com A {INSIDE}"), &[]);
     let after = program.serial(APEX);
     assert!(after > before);
-    assert!(program.page("/history?name=vault.example.com").1.contains("(view internal)"));
+    assert!(program.page("/api/v1/history?name=vault.example.com").1.contains("(view internal)"));
     program.stop().expect_code(0);
     assert_eq!(start(&scratch, VIEWS, TRANSFERS, "").serial(APEX), after);
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use rustix::process::Signal;
 
-use crate::program::{Program, Scratch, edit, replace, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, edit, replace, text, until_equal};
 
 const WEB: &str = "web.shop.galactic.svc.example.com";
 const OHIO: [&str; 3] = ["192.0.2.11", "192.0.2.12", "192.0.2.21"];
@@ -81,7 +81,7 @@ fn clients_are_located_by_settings_and_nodes_which_may_change() {
     );
     program.until_data(WEB, &OHIO);
     for field in ["clients.geoipDatabase", "clients.networks[0].cluster"] {
-        until_equal(field, &true, || program.page("/findings").1.contains(field));
+        until_equal(field, &true, || program.page(FINDINGS).1.contains(field));
     }
 }
 

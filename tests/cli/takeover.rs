@@ -8,7 +8,7 @@ use support::{
     primary::{KEY_NAME, Kind, Primary, SECRET_BASE64},
 };
 
-use crate::program::{Program, Scratch, replace, run, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, replace, run, text, until_equal};
 
 const APEX: &str = "example.com";
 const NAMES: [&str; 3] = ["www.example.com", "*.shop.example.com", "api.team.apps.example.com"];
@@ -71,7 +71,7 @@ fn no_name_is_missing_during_a_takeover_or_its_reversal() {
 
         let program = start("sync");
         until_equal("the takeover", &["192.0.2.2"; 3].map(String::from), addresses);
-        for page in ["/plan", "/findings"] {
+        for page in ["/api/v1/plan", FINDINGS] {
             until_equal(page, &true, || program.page(page).1.contains("another writer's *.apps.example.com"));
         }
         program.stop().expect_code(0);

@@ -22,7 +22,7 @@ fn assert_incomplete(program: &Program) {
     assert_eq!(outputs(program), ("SERVFAIL".to_owned(), false));
     let codes = ["example.com A", "example.com SOA"].map(|question| program.dig(question).status);
     assert_eq!(codes, ["SERVFAIL", "NOERROR"]);
-    let (_, explained) = program.page("/explain?name=missing.example.com");
+    let (_, explained) = program.page("/api/v1/explain?name=missing.example.com");
     assert!(explained.contains("SERVFAIL") && explained.contains("this server has not read"), "{explained}");
 }
 
@@ -91,7 +91,7 @@ fn publishers_wait_for_a_file_that_was_never_read() {
     site.write("settings.yaml", "version: 1\npublish: {manager: m, to: [{name: p, zones: [example.com], memory: {}}]}");
     let file = site.write("federation/host/policy.yaml", UNPARSABLE);
     let program = site.start();
-    assert_eq!((program.data(WEB).len(), program.page("/plan").0), (4, 503));
+    assert_eq!((program.data(WEB).len(), program.page("/api/v1/plan").0), (4, 503));
     fs::remove_file(file).expect("a file");
-    until_equal("the publisher starts", &200, || program.page("/plan").0);
+    until_equal("the publisher starts", &200, || program.page("/api/v1/plan").0);
 }

@@ -19,6 +19,9 @@ use crate::{
     PATIENCE, World, dns, network, objects::merge, programs, server::tail, sum_of_metric, until_equal, wait_for,
 };
 
+/// The route that lists the findings without delay.
+pub const FINDINGS: &str = "/api/v1/findings?exact=true&limit=1000";
+
 /// `mcdns run`, on ports that stay its own when it starts again.
 pub struct Mcdns {
     /// Where it answers.

@@ -17,7 +17,7 @@ use crate::{
     error::{ApiError, NoParams, Params, Result},
     events,
     explain::{self, Changed, ExplainedName},
-    findings::ReportedFinding,
+    findings::{self, ReportedFinding},
     names::{self, NameDetail, NameSummary, NamesQuery},
     objects::{self, ExplainedObject},
     overview::{self, Overview},
@@ -106,6 +106,8 @@ pub(super) struct FindingsQuery {
     severity: Option<Severity>,
     /// Only findings that this namespace has to fix.
     namespace: Option<String>,
+    /// Compute the findings for this request. This visits all records, which delays updates in a large installation.
+    exact: bool,
     /// Items to skip.
     offset: usize,
     /// Most items.
@@ -267,13 +269,18 @@ pub(super) async fn plan(State(admin): Shared, Params(query): Params<PreviewQuer
     plan::answer(admin, PlanQuery { output: query.output, to: query.to, ..PlanQuery::default() }).await.map(Json)
 }
 
-/// The findings, up to two seconds behind.
+/// The findings, up to two seconds behind unless `exact` is set.
 #[utoipa::path(get, path = "/findings", params(FindingsQuery),
     responses((status = OK, description = "Errors first.", body = Page<ReportedFinding>)))]
 pub(super) async fn findings(
     State(admin): Shared,
     Params(query): Params<FindingsQuery>,
 ) -> Result<Json<Page<ReportedFinding>>> {
+    if query.exact {
+        let all = findings::sorted(admin.problems(true).await?);
+        let matching = findings::matching(&all, query.severity, query.namespace.as_deref());
+        return Ok(Json(Page::of(matching, query.offset, query.limit, ReportedFinding::from)));
+    }
     let index = admin.index_with_findings().await?;
     let matching = index.findings(query.severity, query.namespace.as_deref());
     Ok(Json(Page::of(matching, query.offset, query.limit, ReportedFinding::from)))

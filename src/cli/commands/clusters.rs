@@ -236,7 +236,7 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, usage: &
     let is_probed = fact.inventory == Some(Inventory::ArgoCd) && state.object.origin.is_none();
     if is_probed {
         reason = Some("ProbedByReplicas");
-        message = Some("see /findings on the admin port of a replica".to_owned());
+        message = Some("see /api/v1/findings on the admin port of a replica".to_owned());
     }
     if fact.is_under_traffic_control {
         reason = Some("TrafficControl");

@@ -60,7 +60,7 @@ impl Running {
     /// Waits until earlier work is done, and returns the server's CPU seconds during `action`.
     fn time(&self, action: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<f64> {
         thread::sleep(REST);
-        ask(self.admin, "GET /findings")?;
+        ask(self.admin, "GET /api/v1/drains")?;
         let before = self.server.processor_time()?;
         action()?;
         Ok(self.server.processor_time()? - before)

@@ -34,6 +34,8 @@ pub(crate) use support::process::{Finished, Process};
 
 /// How long anything may take before a test gives up; far longer than it takes.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+/// The route that lists the findings without delay.
+pub(crate) const FINDINGS: &str = "/api/v1/findings?exact=true&limit=1000";
 
 /// The top of the repository; commands run there, so that paths in messages are those of the documentation.
 pub(crate) fn repository() -> &'static Path {

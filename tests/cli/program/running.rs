@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::Path, process::Command};
 
-use super::{Finished, PATIENCE, Process, dig::Dig, eventually, mcdns, request, text, until_equal};
+use super::{FINDINGS, Finished, PATIENCE, Process, dig::Dig, eventually, mcdns, request, text, until_equal};
 
 /// A program that serves, on ports that it chose itself.
 #[derive(Debug)]
@@ -110,6 +110,15 @@ impl Program {
         let (code, body) = self.api_with(request, "");
         assert_eq!(code, 200, "{request}: {body}");
         body
+    }
+
+    /// The current findings.
+    #[track_caller]
+    pub(crate) fn findings(&self) -> Vec<serde_json::Value> {
+        let (code, body) = self.page(FINDINGS);
+        assert_eq!(code, 200, "{body}");
+        let page: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+        page["items"].as_array().expect("a list").clone()
     }
 
     /// Where the webhook listens, as the log says.

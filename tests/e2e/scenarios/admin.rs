@@ -134,7 +134,7 @@ fn protected_reads_need_the_right_to_list_records_in_all_namespaces() {
     let viewer = account(&world, "viewer", "clusterrole", "list", records);
     let tenant = account(&world, "tenant", "role", "list", records);
     let (name, explain) = (format!("/api/v1/names/{GLOBAL}"), format!("/api/v1/explain?name={GLOBAL}"));
-    for path in ["/", "/holds", "/api/v1/overview", "/api/v1/names?q=nginx", &name, &explain] {
+    for path in ["/", "/api/v1/holds", "/api/v1/overview", "/api/v1/names?q=nginx", &name, &explain] {
         expect(401, &mcdns, "GET", path, None);
         expect(200, &mcdns, "GET", path, Some(&viewer));
         assert_contains(&expect(403, &mcdns, "GET", path, Some(&tenant)), &[&user("tenant"), "servicednsrecords"]);

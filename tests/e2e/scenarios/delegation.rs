@@ -56,7 +56,7 @@ fn the_parent_follows_the_linked_sites() {
         ohio.mcdns.stop();
         ohio.api().delete(kinds::SITE_REPORT, "mcdns-site-tokyo/report");
         ohio.replace_pod();
-        ohio.mcdns.until_page("/plan", |_, body| body.contains("the report of a server site is missing"));
+        ohio.mcdns.until_page("/api/v1/plan", |_, body| body.contains("the report of a server site is missing"));
         assert_eq!(delegation(), both);
 
         sites.run("unlink tokyo --context ohio --force");

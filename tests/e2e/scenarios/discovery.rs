@@ -4,7 +4,7 @@ use e2e::{
     Api, World,
     api::{Kind, kinds},
     manifests::{MEMBER_ACCOUNT, until_served},
-    mcdns::Wanted,
+    mcdns::{FINDINGS, Wanted},
     objects::{SYSTEM, domain, service},
 };
 use serde_json::{Value, json};
@@ -72,26 +72,26 @@ fn a_label_gives_names_and_so_does_an_export_whose_crd_comes_later() {
     mcdns.until_data(FIRST, &[ONE]);
     for is_ready in [false, true] {
         member.pod("test/nginx", "nginx", "10.0.0.1", is_ready);
-        mcdns.until_page("/findings", |_, page| page.contains("the name keeps its addresses") != is_ready);
+        mcdns.until_page(FINDINGS, |_, page| page.contains("the name keeps its addresses") != is_ready);
         mcdns.until_data(GLOBAL, &[ONE]);
     }
-    mcdns.until_page("/findings", |_, page| !page.contains("\"error\""));
+    mcdns.until_page(FINDINGS, |_, page| !page.contains("\"error\""));
     mcdns.stop();
 
     // The permission is missing, and then the CRD. Neither affects the labelled Service.
     let mut mcdns = start(&["labels", "serviceExports"]);
     deploy(member, "api", &json!({}), TWO);
-    mcdns.until_page("/findings", |_, page| page.contains("run `mcdns join c1` again"));
+    mcdns.until_page(FINDINGS, |_, page| page.contains("run `mcdns join c1` again"));
     mcdns.until_data(GLOBAL, &[ONE]);
     grant_exports(member);
-    mcdns.until_page("/findings", |_, page| page.contains("does not serve serviceexports.multicluster.x-k8s.io"));
+    mcdns.until_page(FINDINGS, |_, page| page.contains("does not serve serviceexports.multicluster.x-k8s.io"));
     mcdns.until_code(EXPORTED, "NXDOMAIN");
     define_exports(member);
     let export = json!({"apiVersion": format!("{GROUP}/v1alpha1"), "kind": "ServiceExport",
         "metadata": {"name": "api", "namespace": "test"}});
     member.create(EXPORT, &export);
     mcdns.until_data(EXPORTED, &[TWO]);
-    mcdns.until_page("/findings", |_, page| !page.contains("serviceexports"));
+    mcdns.until_page(FINDINGS, |_, page| !page.contains("serviceexports"));
 
     member.patch(kinds::SERVICE, "test/nginx", "", &label(Value::Null));
     mcdns.until_code(GLOBAL, "NXDOMAIN");

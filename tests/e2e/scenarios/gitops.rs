@@ -6,7 +6,7 @@ use e2e::{
     Api, Mcdns, World,
     api::{Kind, kinds},
     argo_cd, manifests,
-    mcdns::command,
+    mcdns::{FINDINGS, command},
     objects::{SYSTEM, domain, ingress_record, service, service_record, traffic_policy},
     programs,
     server::ADMINISTRATOR,
@@ -120,7 +120,7 @@ fn the_guide_installs_mcdns_and_a_member_from_manifests() {
     provision_service(member, ONE, true);
     mcdns.until_data(NAME, &[ONE]);
     assert_eq!(mcdns.ask(NAME).expect("an answer").ttl, Some(7));
-    mcdns.until_page("/findings", |code, findings| code == 200 && !findings.contains("ohio-1"));
+    mcdns.until_page(FINDINGS, |code, findings| code == 200 && !findings.contains("ohio-1"));
 }
 
 #[test]

@@ -17,7 +17,7 @@ use e2e::{
     Api, World,
     api::{Kind, RUNTIME, kinds},
     manifests,
-    mcdns::Wanted,
+    mcdns::{FINDINGS, Wanted},
     objects::{SYSTEM, domain, load_balancer, service_record},
     programs,
     recorder::Recorder,
@@ -196,7 +196,7 @@ fn an_argo_cd_member_accepts_the_iam_token_and_is_recognised_under_another_addre
         "spec": {"apiEndpoint": format!("localhost:{}", eks.port), "caBundle": bundle, "secretRef": {"name": "joined"}}});
     host.create(kinds::CLUSTER, &cluster);
     world.until_cluster("joined", "Ready", "True", "ClusterReady");
-    mcdns.until_page("/findings", |_, page| page.contains("already the member joined"));
+    mcdns.until_page(FINDINGS, |_, page| page.contains("already the member joined"));
     mcdns.until_data(GLOBAL, &[ONE]);
     assert!(!reviews.lock().unwrap().contains(&false));
     assert!(!mcdns.log().contains("k8s-aws-v1") && !mcdns.log().contains(AWS_SECRET));

@@ -11,7 +11,7 @@ use e2e::{
     api::kinds,
     controllers::POD,
     karmada::{BINDING, CLUSTER, Karmada, MEMBERS, fixture},
-    mcdns::Wanted,
+    mcdns::{FINDINGS, Wanted},
     objects::{SYSTEM, domain},
     programs,
     recorder::Recorder,
@@ -94,7 +94,7 @@ fn read_with_a_service_account(world: &World, karmada: &Karmada) -> (Mcdns, Path
     let token = karmada.api("karmada").token("karmada-system/mcdns", 3600);
     let kubeconfig = world.kubeconfig_for(&[("k", &karmada.url(), &token)]);
     let mut mcdns = replica(world, &kubeconfig, "auto");
-    mcdns.until_page("/findings", |_, page| page.contains("cannot impersonate") && page.contains("sources/karmada.md"));
+    mcdns.until_page(FINDINGS, |_, page| page.contains("cannot impersonate") && page.contains("sources/karmada.md"));
     mcdns.until_data(EDGE, &[ONE, TWO]);
 
     let recorder = Recorder::start(&mcdns, &[EDGE]);
@@ -120,7 +120,7 @@ fn until_members_are_read(karmada: &Karmada, mcdns: &mut Mcdns, suffix: &str) {
         karmada.api(member).node("node-1", &format!("{member}-{suffix}"), "");
         mcdns.until_data(&format!("edge.shop.galactic.svc.{member}-{suffix}.example.com"), &[address]);
     }
-    mcdns.until_page("/findings", |_, page| !page.contains("cannot be read") && !page.contains("cannot read"));
+    mcdns.until_page(FINDINGS, |_, page| !page.contains("cannot be read") && !page.contains("cannot read"));
 }
 
 /// The tainted cluster keeps the traffic until the other one has a ready pod.
@@ -174,7 +174,7 @@ fn lose_aggregated_api_server(world: &World, karmada: &mut Karmada, mut old: Mcd
     };
     let (before, recorder) = (version(), Recorder::start(&old, &WEB));
     karmada.kill("aggregated-apiserver");
-    old.until_page("/findings", |_, page| page.contains("cannot read this cluster"));
+    old.until_page(FINDINGS, |_, page| page.contains("cannot read this cluster"));
     assert_steady(recorder, TWO);
     old.stop();
 
@@ -184,7 +184,7 @@ fn lose_aggregated_api_server(world: &World, karmada: &mut Karmada, mut old: Mcd
     until_equal("the new replica leads", &Some(1.0), || new.metric("mcdns_leader", ""));
     new.until_page("/readyz", |status, page| status == 200 && page.contains("503"));
     assert_eq!(version(), before);
-    new.until_page("/findings", |_, page| page.contains("\"Cluster ohio\"") && !page.contains("KubeFedCluster"));
+    new.until_page(FINDINGS, |_, page| page.contains("\"Cluster ohio\"") && !page.contains("KubeFedCluster"));
 
     // The replica now reads both members for the first time.
     karmada.run("aggregated-apiserver");

@@ -4,7 +4,7 @@ use e2e::{
     Api, World,
     api::kinds,
     manifests::Manifests,
-    mcdns::{Mcdns, Wanted, command_with_code},
+    mcdns::{FINDINGS, Mcdns, Wanted, command_with_code},
     objects::{SYSTEM, domain, service, slice, traffic_policy},
     until_equal,
 };
@@ -87,7 +87,7 @@ fn a_host_only_server_steers_labelled_services_and_keeps_them_without_the_host()
     world.host().clear(kinds::SITE_REPORT).expect("the reports are deleted");
     world.api(2).balance(kinds::SERVICE, "test/nginx", &["192.0.2.12"]);
     edge.until_data(GLOBAL, &["192.0.2.12"]);
-    edge.until_page("/findings", |_, page| !page.contains("SiteReport"));
+    edge.until_page(FINDINGS, |_, page| !page.contains("SiteReport"));
 
     let kubeconfig = world.kubeconfig("host", &world.host().token(&format!("{SYSTEM}/mcdns-reader"), 3600));
     let (code, output, errors) =
@@ -152,7 +152,7 @@ fn without_the_rights_for_the_report_a_replica_serves_what_it_reads_and_denies_n
     let mut mcdns = start(&world);
     mcdns.until_data(ONLY_FIRST, &[ONE]);
     mcdns.until_code(NOWHERE, "NXDOMAIN");
-    mcdns.until_page("/findings", |_, page| page.contains("SiteReport"));
+    mcdns.until_page(FINDINGS, |_, page| page.contains("SiteReport"));
     until_writing(&world, "second");
 
     // The watch and the writer each try again, without a new line in the log.

@@ -42,7 +42,7 @@ fn serial(mcdns: &Mcdns, with: &str) -> u32 {
 
 /// Waits until the replica reports the restore, and returns the checksum that ends it.
 fn until_restoring(mcdns: &mut Mcdns, effect: &str) -> String {
-    let page = mcdns.until_page("/holds", |_, page| page.contains(effect));
+    let page = mcdns.until_page("/api/v1/holds", |_, page| page.contains(effect));
     let holds: Value = serde_json::from_str(&page).expect("JSON");
     let restore = holds.as_array().and_then(|holds| holds.last()).expect("a hold");
     restore["checksum"].as_str().expect("a checksum").to_owned()
@@ -121,7 +121,7 @@ fn a_restore_changes_no_owner_lowers_no_serial_and_removes_no_answer() {
         let endpoint = host.read(kinds::DNS_ENDPOINT, "test/service-nginx").expect("it exists");
         endpoint["metadata"]["ownerReferences"][0]["uid"].clone()
     });
-    survivor.until_page("/holds", |_, page| !page.contains("restore"));
+    survivor.until_page("/api/v1/holds", |_, page| !page.contains("restore"));
     asker.finish(0);
     for mcdns in [&fresh, &survivor] {
         assert!(serial(mcdns, OF_OLDER) >= latest);

@@ -4,7 +4,7 @@ use e2e::{
     Mcdns, World,
     api::{Kind, kinds},
     manifests::{self, Manifests},
-    mcdns::command_with_code,
+    mcdns::{FINDINGS, command_with_code},
     objects::{SYSTEM, domain, merge, service_record, traffic_policy},
     until_equal, wait_for,
 };
@@ -223,7 +223,7 @@ fn new_servers_use_the_last_valid_policy(lacks_rules: bool, invalid_check: &Valu
     assert!(message.starts_with("spec.healthCheck") && message.contains("last valid version"), "{message}");
     for server in [&mut new, &mut edge] {
         server.until_data(GLOBAL, &[traffic::ONE]);
-        server.until_page("/findings", |_, page| page.contains("the last valid version stays in force"));
+        server.until_page(FINDINGS, |_, page| page.contains("the last valid version stays in force"));
     }
 
     // The current CRD refuses the stored spec now, and still takes its status.
@@ -508,7 +508,7 @@ fn a_new_replica_that_may_not_list_the_policies_in_use_is_not_ready() {
 
     set_rules(&world, |rule| rule["apiGroups"] != json!(["mcdns.io"]));
     let mut new = Mcdns::start(&world);
-    new.until_page("/findings", |_, page| page.contains("does not answer without them"));
+    new.until_page(FINDINGS, |_, page| page.contains("does not answer without them"));
     // The finding lasts while the server asks again.
     let refusals = || {
         let metrics = world.host().metrics().expect("metrics");

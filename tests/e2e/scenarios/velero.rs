@@ -128,10 +128,12 @@ fn an_application_migrates_without_a_failed_answer() {
         ohio.clear(POD).expect("deleted Pods");
         shell.run("kubectl --context ohio-1 --namespace shop delete services --all");
         for (name, address) in [(WEB, OHIO), (FIXED, FIXED_OHIO)] {
-            mcdns.until_page(&format!("/explain?name={name}"), |code, page| code == 200 && !page.contains(address));
+            mcdns.until_page(&format!("/api/v1/explain?name={name}"), |code, page| {
+                code == 200 && !page.contains(address)
+            });
         }
         shell.run(undrain);
-        mcdns.until_page("/drains", |_, page| page.trim() == "[]");
+        mcdns.until_page("/api/v1/drains", |_, page| page.trim() == "[]");
         until_ok(&shell);
         afterwards.finish(1);
         throughout.finish(100);

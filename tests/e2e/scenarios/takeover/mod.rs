@@ -11,7 +11,7 @@ use e2e::{
     Mcdns, World,
     api::kinds,
     dns,
-    mcdns::{Wanted, command},
+    mcdns::{FINDINGS, Wanted, command},
     objects::{domain, merge, service},
     programs,
     server::ADMINISTRATOR,
@@ -273,8 +273,9 @@ fn until_nothing_is_held(mcdns: &Mcdns) {
 #[track_caller]
 fn until_no_other_warning(mcdns: &Mcdns) {
     wait_for("only notes", || {
-        let (_, page) = mcdns.page("/findings")?;
-        let findings: Vec<Value> = serde_json::from_str(&page).map_err(|_| page.clone())?;
+        let (_, page) = mcdns.page(FINDINGS)?;
+        let parsed: Value = serde_json::from_str(&page).map_err(|_| page.clone())?;
+        let findings = parsed["items"].as_array().ok_or(page)?;
         let mut serious: Vec<_> =
             findings.iter().filter(|one| one["severity"] != "info").map(Value::to_string).collect();
         serious.retain(|one| !one.contains("`false` has no effect"));
