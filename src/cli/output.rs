@@ -40,7 +40,6 @@ pub struct Output {
     colour_out: bool,
     stderr: Stderr,
     terminal: bool,
-    notation: Notation,
 }
 
 /// The format of standard error.
@@ -105,17 +104,7 @@ impl Output {
         };
         let terminal = io::stdout().is_terminal();
         let stderr = if wanted(io::stderr().is_terminal()) { Stderr::Coloured } else { Stderr::Plain };
-        Self { colour_out: wanted(terminal), stderr, terminal, notation: Notation::Json }
-    }
-
-    /// Selects the syntax of machine-readable output.
-    pub(crate) fn with_notation(self, notation: Notation) -> Self {
-        Self { notation, ..self }
-    }
-
-    /// The syntax of machine-readable output.
-    pub(crate) fn notation(self) -> Notation {
-        self.notation
+        Self { colour_out: wanted(terminal), stderr, terminal }
     }
 
     /// For programs that read standard error: every message there becomes a log line. Logging must have been started.
@@ -154,8 +143,8 @@ impl Output {
     }
 
     /// Writes the result of `-o json` or `-o yaml` to standard output.
-    pub(crate) fn print_data(self, data: &impl Serialize) -> anyhow::Result<()> {
-        Ok(self.print(&self.notation.format(data)?)?)
+    pub(crate) fn print_data(self, notation: Notation, data: &impl Serialize) -> anyhow::Result<()> {
+        Ok(self.print(&notation.format(data)?)?)
     }
 
     /// Like [`Output::print`], and returns false if the reader of a pipe has gone.
@@ -312,7 +301,7 @@ fn painted_text(text: &str) -> Option<&str> {
 mod tests {
     use super::*;
 
-    const PIPE: Output = Output { colour_out: false, stderr: Stderr::Plain, terminal: false, notation: Notation::Json };
+    const PIPE: Output = Output { colour_out: false, stderr: Stderr::Plain, terminal: false };
 
     #[test]
     fn a_table_in_a_pipe_has_tabs_and_no_colours() {

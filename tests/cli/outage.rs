@@ -84,7 +84,7 @@ fn status_begins_with_the_outage_and_names_lists_what_it_counts() {
     until_prints(&program, "status", "\tohio-1\tDown\t3\t1 down, 2 reduced\t");
     let names = |filters: &str| serde_json::from_str::<Vec<Value>>(&ask(&program, filters).stdout).unwrap().len();
     assert_eq!(["names web -o json", "names -n shop -o json", "names -n blog -o json"].map(names), [2, 5, 0]);
-    assert_eq!(["names --workload down -o json", "names --state AllUnready -o json"].map(names), [1, 1]);
+    assert_eq!(["names --state down -o json", "names --state AllUnready -o json"].map(names), [1, 1]);
 }
 
 #[test]

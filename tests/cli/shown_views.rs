@@ -156,7 +156,7 @@ fn a_loss_in_one_view_is_reported() {
     assert_says(&fixture.command("cordon ohio", &admin), "affected views: public\n");
     let status = fixture.command("status --view internal", &admin).expect_code(1);
     assert_says(&status, "the table shows view internal");
-    assert_says(&fixture.command("names --workload down", &admin), "Service shop/outside (app.example.com)\tpublic\n");
+    assert_says(&fixture.command("names --state down", &admin), "Service shop/outside (app.example.com)\tpublic\n");
     assert_says(&status, "Service shop/outside (app.example.com): every cluster with a usable target is cordoned");
     let history = parsed(&fixture.command(&format!("explain {APP} --history -o json"), &admin));
     assert_eq!((items(&history).count(), &history[0]["after"]), (2, &json!([])));

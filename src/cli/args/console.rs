@@ -12,6 +12,9 @@ use super::{Host, Output, socket_address};
 #[derive(Debug, Clone, Args)]
 #[command(after_help = STATUS_EXAMPLES)]
 pub struct Status {
+    /// Use this entry of serve.views [default: the last]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub view: Option<String>,
     /// Show and count only the problems of this owner [default: both]
     #[arg(long, value_name = "SCOPE", value_parser = ["installation", "namespaces"])]
     pub scope: Option<String>,

@@ -5,12 +5,7 @@ use std::{net::IpAddr, path::PathBuf};
 use clap::{Args, ValueHint};
 use mcdns_dns::{OwnerName, RecordType};
 
-use super::{
-    Host, Output, address,
-    admin::{AdminAddress, AdminUrl, socket_address},
-    examples::EXPLAIN_EXAMPLES,
-    owner_name, record_type,
-};
+use super::{Host, Output, address, examples::EXPLAIN_EXAMPLES, owner_name, record_type};
 
 /// Explain the answer for a name, or the names of a Service, an Ingress or a route.
 ///
@@ -20,6 +15,12 @@ use super::{
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXPLAIN_EXAMPLES)]
 pub struct Explain {
+    /// Namespace of the object [default: that of the context, else default]
+    #[arg(short, long, value_name = "NAMESPACE")]
+    pub namespace: Option<String>,
+    /// Use this entry of serve.views [default: all, or that of --client]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub view: Option<String>,
     /// DNS name, or a workload as [KIND/][NAMESPACE/]NAME
     #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are help text")]
     #[arg(value_name = "NAME", value_parser = owner_name)]
@@ -39,12 +40,9 @@ pub struct Explain {
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
-    /// The value of `--admin` if it is a URL. `admin` overrides it.
-    #[command(flatten)]
-    pub admin_url: AdminUrl,
     /// Admin address of the running server: ADDR:PORT or a URL [default: 127.0.0.1:8080]
-    #[arg(long, value_name = "URL", value_parser = socket_address(), default_value = "", hide_default_value = true)]
-    pub admin: AdminAddress,
+    #[arg(long, value_name = "URL")]
+    pub admin: Option<String>,
     /// Where the host is.
     #[command(flatten)]
     pub host: Host,

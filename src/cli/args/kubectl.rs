@@ -2,23 +2,10 @@
 //!
 //! * `--context` and `--kubeconfig` may precede the command.
 //! * A command with `-n` has `-A`.
-//! * A command with `-o json` has `-o yaml`. The released enums of `-o` cannot get a variant, so the command receives
-//!   `Json` for both, and the [`Notation`] selects the syntax.
 
-use std::{
-    any::TypeId,
-    ffi::{OsStr, OsString},
-};
+use std::ffi::{OsStr, OsString};
 
-use clap::{
-    Arg, ArgAction, ArgMatches, Command, ValueEnum, ValueHint,
-    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
-    error::ErrorKind,
-    value_parser,
-};
-
-use super::{Output, PlanOutput};
-use crate::output::Notation;
+use clap::{Arg, ArgAction, Command, ValueHint, builder::TypedValueParser, error::ErrorKind, value_parser};
 
 /// The flags that may precede the command.
 const LEADING_FLAGS: [&str; 2] = ["context", "kubeconfig"];
@@ -26,7 +13,7 @@ const LEADING_FLAGS: [&str; 2] = ["context", "kubeconfig"];
 /// The commands that cover all namespaces without `-n`. Every other command with `-n` refuses `-A`.
 const CLUSTER_WIDE_COMMANDS: [&str; 7] = ["try", "status", "history", "names", "findings", "drain", "undrain"];
 
-/// Adds the flags and values to the parser of the program.
+/// Adds the flags to the parser of the program.
 pub(super) fn add_conventions(program: Command) -> Command {
     // These two serve the help and the completions. `move_leading_flags` hands their values to the command.
     let context = Arg::new("context")
@@ -41,7 +28,7 @@ pub(super) fn add_conventions(program: Command) -> Command {
         .value_hint(ValueHint::FilePath)
         .value_parser(value_parser!(OsString))
         .help("Kubeconfig to use; the same as after the command");
-    program.args([context, kubeconfig]).mut_subcommands(|command| add_all_namespaces(command).mut_args(add_yaml))
+    program.args([context, kubeconfig]).mut_subcommands(add_all_namespaces)
 }
 
 /// Moves `--context` and `--kubeconfig` behind the name of the command, so that its own rules apply to them.
@@ -115,31 +102,6 @@ impl TypedValueParser for NeedsOneNamespace {
         );
         Err(command.clone().error(ErrorKind::ArgumentConflict, message))
     }
-}
-
-fn add_yaml(flag: Arg) -> Arg {
-    let parsed_type = flag.get_value_parser().type_id();
-    if parsed_type == TypeId::of::<Output>() {
-        flag.value_parser(parser_with_yaml::<Output>())
-    } else if parsed_type == TypeId::of::<PlanOutput>() {
-        flag.value_parser(parser_with_yaml::<PlanOutput>())
-    } else {
-        flag
-    }
-}
-
-/// Parses the values of `T`, and `yaml` as `json`.
-fn parser_with_yaml<T: ValueEnum + Send + Sync + 'static>() -> impl TypedValueParser<Value = T> {
-    let values = T::value_variants().iter().filter_map(T::to_possible_value);
-    let yaml = PossibleValue::new("yaml").help("The data of json, as YAML");
-    PossibleValuesParser::new(values.chain([yaml]))
-        .try_map(|word: String| T::from_str(if word == "yaml" { "json" } else { &word }, false))
-}
-
-/// Returns the notation that the `-o` of the command selects.
-pub(super) fn notation(matches: &ArgMatches) -> Notation {
-    let values = matches.subcommand().and_then(|(_, command)| command.try_get_raw("output").ok()?);
-    if values.into_iter().flatten().any(|value| value == "yaml") { Notation::Yaml } else { Notation::Json }
 }
 
 #[cfg(test)]
@@ -232,9 +194,9 @@ mod tests {
         for command in CommandLine::command().get_subcommands() {
             let line = shortest_line(command);
             if let Ok(json) = parsed(&format!("{line} -o json")) {
-                assert!(json.contains("notation: Json"), "{json}");
+                assert!(json.contains("output: Json"), "{json}");
                 let yaml = parsed(&format!("{line} -oyaml")).expect("parsed");
-                assert!(yaml.contains("notation: Yaml"), "{yaml}");
+                assert!(yaml.contains("output: Yaml"), "{yaml}");
                 count += 1;
             }
         }

@@ -34,9 +34,6 @@ pub(crate) struct Names {
     /// Only the names that put a workload in this state; `reduced` includes failed over
     #[arg(long, value_name = "STATE", value_parser = states())]
     pub(crate) state: Option<String>,
-    /// The same as --state
-    #[arg(long, value_name = "STATE", value_parser = WORKLOAD_STATES, hide = true)]
-    pub(crate) workload: Option<String>,
     /// Only names that this cluster or external target can serve
     #[arg(long, value_name = "CLUSTER", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) cluster: Option<String>,

@@ -7,6 +7,7 @@ use clap::{
     builder::{NonEmptyStringValueParser, PossibleValuesParser},
 };
 use mcdns_control::join::object_name;
+use mcdns_model::traffic::CheckUrl;
 use mcdns_sources::objects::source_names;
 
 /// The largest timeout that a command accepts.
@@ -55,6 +56,18 @@ pub struct TwoClusters {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = JOIN_EXAMPLES)]
 pub struct Join {
+    /// An HTTP or HTTPS URL that a Pod in the member answers. While the member is not Ready, this check decides whether
+    /// it stays in the answers, instead of the grace period [default: as before, else none]
+    #[arg(long, value_name = "URL", value_parser = check_url)]
+    pub check: Option<String>,
+    /// Let mcdns write Warning Events on the member's Services, Ingresses and routes [default: as before, else false]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub events: Option<bool>,
+    /// Store no token: mcdns presents one from sources.tokenFiles, which the member authenticates as this user. Only the
+    /// roles are created in the member
+    #[arg(long, value_name = "USER", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(conflicts_with_all = ["eks_cluster", "non_expiring_token", "revoke_tokens"])]
+    pub token_user: Option<String>,
     /// Name of the member: lower-case letters, digits, hyphens and dots
     #[arg(value_name = "NAME")]
     pub name: String,
@@ -142,6 +155,9 @@ pub struct Unjoin {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CORDON_EXAMPLES)]
 pub struct Cordon {
+    /// List the names that would move, and change nothing
+    #[arg(long, display_order = 100)]
+    pub dry_run: bool,
     /// Name of the KubeFedCluster
     #[arg(value_name = "CLUSTER")]
     pub cluster: String,
@@ -160,6 +176,9 @@ pub struct Cordon {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = UNCORDON_EXAMPLES)]
 pub struct Uncordon {
+    /// List the names that would move, and change nothing
+    #[arg(long, display_order = 100)]
+    pub dry_run: bool,
     /// Name of the KubeFedCluster
     #[arg(value_name = "CLUSTER")]
     pub cluster: String,
@@ -213,6 +232,10 @@ pub(super) fn time(text: &str) -> Result<Duration, String> {
     let seconds = digits.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
     let time = seconds.map(Duration::from_secs).filter(|time| *time <= MAX_TIMEOUT);
     time.ok_or_else(|| help.to_owned())
+}
+
+fn check_url(text: &str) -> Result<String, String> {
+    CheckUrl::parse(text).map(|_| text.to_owned())
 }
 
 fn reason(text: &str) -> Result<String, String> {

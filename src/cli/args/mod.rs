@@ -16,11 +16,10 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_serve::LineFormat;
 
 use crate::{
-    output::Colour,
+    output::{Colour, Notation},
     settings::{LOG_FORMATS, parse},
 };
 
-mod admin;
 pub(crate) mod command_line;
 mod console;
 mod dnssec;
@@ -36,7 +35,6 @@ mod skydns;
 mod traffic;
 mod trial;
 
-pub use admin::AdminUrl;
 use command_line::CommandLine;
 pub use console::{Dashboard, Status};
 pub(crate) use console::{Findings, Sites};
@@ -163,6 +161,9 @@ pub struct Serve {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = RECORDS_EXAMPLES)]
 pub struct Records {
+    /// Use this entry of serve.views [default: the last]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub view: Option<String>,
     /// Federation directory [default: sources.directory in the settings, else the live host cluster]
     #[arg(value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with_all = ["kubeconfig", "context"])]
     pub directory: Option<PathBuf>,
@@ -195,6 +196,18 @@ pub enum RecordsOutput {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CHECK_EXAMPLES)]
 pub struct Check {
+    /// Use this entry of serve.views [default: the last]
+    #[arg(long, value_name = "NAME", display_order = 100)]
+    pub view: Option<String>,
+    /// With --delegation: read the zone and its linked sites from the host cluster of this context
+    #[arg(long, value_name = "CONTEXT", requires = "delegation", display_order = 101)]
+    pub context: Option<String>,
+    /// With --delegation: the kubeconfig of that host cluster
+    #[arg(long, value_name = "FILE", requires = "delegation", display_order = 102)]
+    pub kubeconfig: Option<PathBuf>,
+    /// With --delegation: the system namespace of that host cluster
+    #[arg(long, value_name = "NAMESPACE", value_parser = mcdns_control::join::object_name, requires = "delegation", display_order = 103)]
+    pub kubefed_namespace: Option<String>,
     /// Federation directories, or files with TrafficPolicies, zones or settings
     #[arg(required_unless_present = "delegation", value_name = "PATH", value_hint = ValueHint::AnyPath)]
     pub paths: Vec<PathBuf>,
@@ -216,6 +229,18 @@ pub struct Check {
     pub output: Output,
 }
 
+impl Check {
+    /// The host cluster, if a flag selects one.
+    pub(crate) fn host(&self) -> Option<Host> {
+        let flags = [self.context.is_some(), self.kubeconfig.is_some(), self.kubefed_namespace.is_some()];
+        flags.contains(&true).then(|| Host {
+            kubeconfig: self.kubeconfig.clone(),
+            context: self.context.clone(),
+            kubefed_namespace: self.kubefed_namespace.clone(),
+        })
+    }
+}
+
 /// Query every server of a name's zone, compare the answers and print them.
 ///
 /// Without --server, queries the `serve.listen` addresses in the settings file; else, with --context or --kubeconfig,
@@ -224,6 +249,9 @@ pub struct Check {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = LOOKUP_EXAMPLES)]
 pub struct Lookup {
+    /// Count REFUSED as success, to test only that the servers respond
+    #[arg(long, display_order = 100)]
+    pub allow_refused: bool,
     /// Name to look up
     #[arg(value_name = "NAME", value_parser = owner_name)]
     pub name: OwnerName,
@@ -252,8 +280,11 @@ pub struct Lookup {
 #[derive(Debug, Clone, Args)]
 #[command(after_help = SETTINGS_EXAMPLES)]
 pub struct Settings {
+    /// Where the host is.
+    #[command(flatten)]
+    pub host: Host,
     /// Print the JSON Schema of the settings file, for editors
-    #[arg(long)]
+    #[arg(long, help_heading = None)]
     pub schema: bool,
     /// Flags of a server.
     #[command(flatten)]
@@ -276,6 +307,19 @@ pub enum Output {
     Text,
     /// Machine-readable output
     Json,
+    /// The data of json, as YAML
+    Yaml,
+}
+
+impl Output {
+    /// The syntax of machine-readable output; `None` for text.
+    pub(crate) fn notation(self) -> Option<Notation> {
+        match self {
+            Self::Text => None,
+            Self::Json => Some(Notation::Json),
+            Self::Yaml => Some(Notation::Yaml),
+        }
+    }
 }
 
 impl Completions {
@@ -436,23 +480,19 @@ mod tests {
 
     #[test]
     fn explain_and_plan_take_an_admin_address_or_a_url() {
-        let address = SocketAddr::from(([127, 0, 0, 1], 9080));
         for command in ["explain a.example", "plan"] {
-            for (flags, admin, url) in [
-                ("", None, None),
-                ("--admin 127.0.0.1:9080", Some(address), None),
-                ("--admin https://dns.example", None, Some("https://dns.example")),
-                ("--admin=", None, Some("")),
+            for (flags, expected) in [
+                ("", None),
+                ("--admin 127.0.0.1:9080", Some("127.0.0.1:9080")),
+                ("--admin https://dns.example", Some("https://dns.example")),
+                ("--admin=", Some("")),
             ] {
-                let (found, found_url) = match parsed(&format!("mcdns {command} {flags}")).expect("parsed").command {
-                    Command::Explain(explain) => (explain.command.admin, explain.command.admin_url),
-                    Command::Plan(plan) => (plan.admin, plan.admin_url),
+                let admin = match parsed(&format!("mcdns {command} {flags}")).expect("parsed").command {
+                    Command::Explain(explain) => explain.admin,
+                    Command::Plan(plan) => plan.admin,
                     other => panic!("{other:?}"),
                 };
-                assert_eq!((found, found_url.0.as_deref()), (admin, url), "{command} {flags}");
-                assert_eq!(found_url.server(found).as_deref(), flags.get("--admin ".len()..));
-                let other = Some(SocketAddr::from(([127, 0, 0, 2], 1)));
-                assert_eq!(found_url.server(other).as_deref(), Some("127.0.0.2:1"), "a caller can replace the server");
+                assert_eq!(admin.as_deref(), expected, "{command} {flags}");
             }
         }
     }
@@ -462,7 +502,7 @@ mod tests {
         let arguments =
             parsed("mcdns lookup a.example --server 192.0.2.1 --server ::1 --server [::1]:5300").expect("parsed");
         let Command::Lookup(lookup) = arguments.command else { panic!("a lookup") };
-        let shown: Vec<_> = lookup.command.server.iter().map(ToString::to_string).collect();
+        let shown: Vec<_> = lookup.server.iter().map(ToString::to_string).collect();
         assert_eq!(shown, ["192.0.2.1:53", "[::1]:53", "[::1]:5300"]);
     }
 

@@ -4,10 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
 
-use super::{
-    Host,
-    admin::{AdminAddress, AdminUrl, socket_address},
-};
+use super::Host;
 
 /// Show what publishers would change, and why.
 ///
@@ -38,28 +35,25 @@ pub struct Plan {
     /// Also apply held changes
     #[arg(long, requires = "apply")]
     pub force: bool,
-    /// The value of `--admin` if it is a URL. `admin` overrides it.
-    #[command(flatten)]
-    pub admin_url: AdminUrl,
     /// Admin address of the running server: ADDR:PORT or a URL [default: 127.0.0.1:8080]
-    #[arg(long, value_name = "URL", value_parser = socket_address(), default_value = "", hide_default_value = true)]
-    pub admin: AdminAddress,
+    #[arg(long, value_name = "URL")]
+    pub admin: Option<String>,
     /// Where the host is.
     #[command(flatten)]
     pub host: Host,
 }
 
 /// How plans are printed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, serde::Serialize, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum PlanOutput {
     /// Human-readable text
-    #[default]
     Text,
     /// Machine-readable output
     Json,
     /// Markdown, for code review
     Markdown,
+    /// The data of json, as YAML
+    Yaml,
 }
 
 const PLAN_EXAMPLES: &str = "\

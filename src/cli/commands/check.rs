@@ -32,14 +32,9 @@ use crate::{
 const MAX_OBJECT_FILE: u64 = 16 << 20;
 
 /// Checks each path according to its kind, and the delegation of a zone against the paths.
-pub(super) fn check(
-    arguments: &args::command_line::CheckArguments,
-    settings: &Settings,
-    output: Output,
-) -> Result<Outcome> {
+pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output) -> Result<Outcome> {
     let host = arguments.host();
     let view = arguments.view.as_deref();
-    let arguments = &arguments.command;
     let apex = arguments.delegation.as_ref();
     if view.is_some() && (apex.is_none() || arguments.paths.is_empty() && host.is_none()) {
         bail!("--view needs --delegation and a path\n  help: leave it out; the findings cover all views");
@@ -83,9 +78,9 @@ pub(super) fn check(
     let mut seen = HashSet::new();
     findings.retain(|finding| seen.insert(finding.clone()));
     let outcome = Outcome::of(findings.iter().map(|one| &one.finding));
-    match arguments.output {
-        args::Output::Json => output.print_data(&findings)?,
-        args::Output::Text => print(output, &findings, apex, all_published)?,
+    match arguments.output.notation() {
+        Some(notation) => output.print_data(notation, &findings)?,
+        None => print(output, &findings, apex, all_published)?,
     }
     Ok(outcome)
 }

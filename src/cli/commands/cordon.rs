@@ -22,7 +22,7 @@ use super::{
     sites::linkage,
 };
 use crate::{
-    args::{self, Cordon, Host, Uncordon, command_line::WithDryRun},
+    args::{self, Cordon, Host, Uncordon},
     output::Output,
     settings::Settings,
 };
@@ -32,11 +32,10 @@ const HOST_DOWN_HELP: &str =
     "if the host cluster is not writable, use the admin port of each replica: --admin ADDR:PORT";
 
 /// Cordons a cluster.
-pub(super) fn cordon(all: &WithDryRun<Cordon>, settings: &Settings, output: Output) -> Result<Outcome> {
-    let arguments = &all.command;
+pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) -> Result<Outcome> {
     let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     choice.announce_host();
-    if all.dry_run {
+    if arguments.dry_run {
         return preview(&arguments.cluster, true, choice);
     }
     if let Some(admin) = &arguments.admin {
@@ -64,11 +63,10 @@ pub(super) fn cordon(all: &WithDryRun<Cordon>, settings: &Settings, output: Outp
 }
 
 /// Removes a cordon.
-pub(super) fn uncordon(all: &WithDryRun<Uncordon>, settings: &Settings, output: Output) -> Result<Outcome> {
-    let arguments = &all.command;
+pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output) -> Result<Outcome> {
     let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     choice.announce_host();
-    if all.dry_run {
+    if arguments.dry_run {
         return preview(&arguments.cluster, false, choice);
     }
     if let Some(admin) = &arguments.admin {

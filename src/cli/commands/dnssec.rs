@@ -42,8 +42,8 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
         );
         zones
     };
-    output.print(&match (arguments.output, arguments.action) {
-        (args::Output::Json, _) => output.notation().format(&zones)?,
+    output.print(&match (arguments.output.notation(), arguments.action) {
+        (Some(notation), _) => notation.format(&zones)?,
         (_, DnssecAction::Ds) => zones.iter().filter_map(|status| Some(status.ds.clone()? + "\n")).collect(),
         _ => zones.iter().map(|status| render(status, output)).collect::<Vec<_>>().join("\n"),
     })?;

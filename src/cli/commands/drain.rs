@@ -31,7 +31,7 @@ use super::{
     sites::linkage,
 };
 use crate::{
-    args::{self, Drain, DrainTarget},
+    args::{Drain, DrainTarget},
     output::Output,
     settings::Settings,
 };
@@ -245,8 +245,8 @@ fn progress(drain: &DrainSummary) -> String {
 }
 
 fn print_response(response: &impl Serialize, target: &DrainTarget, output: Output) -> Result<()> {
-    if target.output == args::Output::Json {
-        output.print_data(response)?;
+    if let Some(notation) = target.output.notation() {
+        output.print_data(notation, response)?;
     }
     Ok(())
 }

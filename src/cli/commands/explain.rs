@@ -36,16 +36,14 @@ use crate::{
 
 /// Prints the explanation of a name, or its history.
 pub(super) fn explain(
-    all: &args::command_line::ExplainArguments,
+    arguments: &args::Explain,
     common: &args::Common,
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let arguments = &all.command;
-    let view = all.view.as_deref();
-    let admin = arguments.admin_url.server(arguments.admin);
-    let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
-    if let Some(selector) = explain_object::selector(all, settings)? {
+    let view = arguments.view.as_deref();
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
+    if let Some(selector) = explain_object::selector(arguments, settings)? {
         return explain_object::explain(arguments, common, &selector, choice);
     }
     if arguments.history {
@@ -89,7 +87,7 @@ pub(super) fn explain(
             }
             explained
         }
-        None if admin.is_none() && live::is_requested(&arguments.host) => {
+        None if arguments.admin.is_none() && live::is_requested(&arguments.host) => {
             if let Some(explained) = AdminPort::query_replica(&arguments.host, settings, output, ask)? {
                 explained
             } else {
@@ -101,9 +99,9 @@ pub(super) fn explain(
         }
         None => ask(&choice.local_first()?)?,
     };
-    match arguments.output {
-        args::Output::Json => output.print_data(&explained)?,
-        args::Output::Text => {
+    match arguments.output.notation() {
+        Some(notation) => output.print_data(notation, &explained)?,
+        None => {
             let views = explained.other_views.iter().chain([&explained]);
             output.print(&views.map(|one| render(one, output)).collect::<Vec<_>>().join("\n"))?;
         }
@@ -237,8 +235,8 @@ fn history(arguments: &args::Explain, port: &AdminPort, output: Output) -> Resul
         }
         changes.retain(|change| change.before != change.after);
     }
-    if arguments.output == args::Output::Json {
-        output.print_data(&changes)?;
+    if let Some(notation) = arguments.output.notation() {
+        output.print_data(notation, &changes)?;
         return Ok(Outcome::Fine);
     }
     if changes.is_empty() {

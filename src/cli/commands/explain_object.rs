@@ -20,7 +20,7 @@ use super::{
     single_thread_runtime,
 };
 use crate::{
-    args::{self, command_line::ExplainArguments},
+    args,
     output::{Output, Paint, plural, quote},
 };
 
@@ -28,9 +28,8 @@ use crate::{
 const MAX_SUGGESTIONS: usize = 5;
 
 /// Returns the object that the arguments name, with its namespace; `None` for a DNS name.
-pub(super) fn selector(arguments: &ExplainArguments, settings: &Settings) -> Result<Option<Selector>> {
-    let command = &arguments.command;
-    let text = command.name.to_string();
+pub(super) fn selector(arguments: &args::Explain, settings: &Settings) -> Result<Option<Selector>> {
+    let text = arguments.name.to_string();
     let mut selector = Selector::parse(&text);
     if selector.kind.is_none() && selector.namespace.is_none() {
         if arguments.namespace.is_none() {
@@ -39,7 +38,7 @@ pub(super) fn selector(arguments: &ExplainArguments, settings: &Settings) -> Res
         ensure!(!text.contains('.'), "--namespace needs an object\n  help: write KIND/NAME, such as service/{text}");
     }
     ensure!(
-        !command.history && command.client.is_none() && command.record_type.is_none() && arguments.view.is_none(),
+        !arguments.history && arguments.client.is_none() && arguments.record_type.is_none() && arguments.view.is_none(),
         "--history, --client, --type and --view need a DNS name\n  help: leave them out to list the names of the object"
     );
     if let (Some(written), Some(flag)) = (&selector.namespace, &arguments.namespace) {
@@ -50,7 +49,7 @@ pub(super) fn selector(arguments: &ExplainArguments, settings: &Settings) -> Res
         ensure!(written == flag, "{text} is not in namespace {flag}\n  help: leave out --namespace");
     }
     let namespace = selector.namespace.take().or_else(|| arguments.namespace.clone());
-    let namespace = namespace.or_else(|| kube_clients::context_namespace(&command.host, settings));
+    let namespace = namespace.or_else(|| kube_clients::context_namespace(&arguments.host, settings));
     let namespace = selector.namespace.insert(namespace.unwrap_or_else(|| "default".to_owned()));
     parse_workload(selector.kind.unwrap_or(WorkloadKind::Service).as_str(), namespace, &selector.name)?;
     Ok(Some(selector))
@@ -92,9 +91,9 @@ pub(super) fn explain(
             explained
         }
     };
-    output.print(&match arguments.output {
-        args::Output::Json => output.notation().format(&explained)?,
-        args::Output::Text => render(&explained, output),
+    output.print(&match arguments.output.notation() {
+        Some(notation) => notation.format(&explained)?,
+        None => render(&explained, output),
     })?;
     let is_found = !explained.names.is_empty() || explained.clusters.iter().any(|one| one.exists == Some(true));
     if !is_found

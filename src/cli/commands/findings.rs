@@ -15,15 +15,15 @@ pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: 
     let reported: Vec<ReportedFinding> = port.request_all("findings", &query)?;
     let shown = reported.iter().filter(|one| !one.repeated);
     let findings: Vec<Finding> = shown.map(|one| Diagnostic::from(one.clone()).finding).collect();
-    match arguments.output {
-        args::Output::Json => output.print_data(&reported)?,
-        args::Output::Text if findings.is_empty() => {
+    match arguments.output.notation() {
+        Some(notation) => output.print_data(notation, &reported)?,
+        None if findings.is_empty() => {
             let filter = arguments.severity.as_ref().map(|severity| format!(" of severity {severity}"));
             let namespace = arguments.namespace.as_ref().map(|namespace| format!(" in namespace {namespace}"));
             let filters = filter.unwrap_or_default() + &namespace.unwrap_or_default();
             output.say(&format!("no findings{filters} at {}", port.describe()));
         }
-        args::Output::Text => {
+        None => {
             let flags = choice.flags(Some(&port));
             let complete =
                 |one: &Finding| Finding { help: one.help.as_ref().map(|help| flags.complete(help)), ..one.clone() };

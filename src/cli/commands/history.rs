@@ -28,8 +28,8 @@ pub(super) fn history(arguments: &args::History, settings: &Settings, output: Ou
     ];
     let mut timeline: TimelinePage = port.request(Method::GET, "timeline", &query, SHORT_TIMEOUT)?;
     timeline.items.reverse();
-    if arguments.output == args::Output::Json {
-        output.print_data(&timeline)?;
+    if let Some(notation) = arguments.output.notation() {
+        output.print_data(notation, &timeline)?;
         return Ok(Outcome::Fine);
     }
     if timeline.items.is_empty() {

@@ -15,7 +15,7 @@ use mcdns_serve::Service;
 
 use super::{Outcome, dns_client, live, single_thread_runtime};
 use crate::{
-    args::command_line::{CommandLine, LookupArguments},
+    args::{self, command_line::CommandLine},
     output::{Output, Paint},
     settings::Settings,
 };
@@ -45,7 +45,7 @@ struct Lookup {
 
 /// Queries the servers, compares their responses and prints them.
 pub(super) fn lookup(
-    LookupArguments { command: wanted, allow_refused }: &LookupArguments,
+    wanted: &args::Lookup,
     arguments: &CommandLine,
     settings: &Settings,
     output: Output,
@@ -70,7 +70,7 @@ pub(super) fn lookup(
     };
     let name = Name::from_labels(wanted.name.labels()).context("the name cannot be queried")?;
     let short = wanted.short || !output.is_terminal() && !wanted.table;
-    let lookup = Lookup { name, types, servers, short, allow_refused: *allow_refused, zone };
+    let lookup = Lookup { name, types, servers, short, allow_refused: wanted.allow_refused, zone };
     single_thread_runtime()?.block_on(lookup.run(output))
 }
 

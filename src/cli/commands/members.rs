@@ -18,14 +18,13 @@ use mcdns_sources::objects::{Rights, enabled_sources};
 
 use super::{Outcome, kube_clients, member_check, single_thread_runtime};
 use crate::{
-    args::{Join, TwoClusters, Unjoin, command_line::JoinArguments},
+    args::{Join, TwoClusters, Unjoin},
     output::{Output, Paint, plural, quote},
     settings::Settings,
 };
 
 /// Joins a cluster, or prints what would be created.
-pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> Result<Outcome> {
-    let arguments = &all.command;
+pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Result<Outcome> {
     let member: MemberName = arguments.name.parse()?;
     let kubeconfig = kube_clients::kubeconfig(arguments.clusters.kubeconfig.as_deref(), "")?;
     let namespace = kube_clients::namespace(arguments.clusters.kubefed_namespace.as_deref(), settings);
@@ -47,7 +46,7 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
     if arguments.dry_run {
         output.print(&render_dry_run(
             &request,
-            &access(all, named.unwrap_or_default(), all.events == Some(true)),
+            &access(arguments, named.unwrap_or_default(), arguments.events == Some(true)),
             arguments,
         )?)?;
         return Ok(Outcome::Fine);
@@ -63,7 +62,7 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
         let host = kube_clients::client(&kubeconfig, host_context)?;
         let member = kube_clients::client(&kubeconfig, member_context)?;
         join::require_crd(&host).await?;
-        let events = match all.events {
+        let events = match arguments.events {
             Some(events) => events,
             None => allows_events(&host, &request.namespace, &arguments.name).await.map_err(anyhow::Error::msg)?,
         };
@@ -71,7 +70,7 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
             Some(sources) => sources,
             None => sources_in_host(&host, &request).await?,
         };
-        let access = access(all, sources, events);
+        let access = access(arguments, sources, events);
         let mut say = step_reporter(&progress, output);
         let joined = join::join_with_outcome(&Clients { host, member }, &request, options, &access, &mut say).await?;
         anyhow::Ok((joined, access.sources))
@@ -81,7 +80,7 @@ pub(super) fn join(all: &JoinArguments, settings: &Settings, output: Output) -> 
     if !sources.is_empty() {
         output.say(&format!("{} grants the rights of these sources: {}", request.member, sources.join(", ")));
     }
-    if let Some(url) = &all.check {
+    if let Some(url) = &arguments.check {
         member_check::warn_unless_passing(url, settings, output);
     }
     if let Some(why) = &joined.unanswered {
@@ -152,13 +151,12 @@ async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<V
 }
 
 /// Returns the rights of the sources, and the credential that the flags ask for.
-fn access(all: &JoinArguments, sources: Vec<String>, events: bool) -> Access {
-    let arguments = &all.command;
+fn access(arguments: &Join, sources: Vec<String>, events: bool) -> Access {
     let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect_btree();
     let mut access = Access::default();
     access.sources = sources.into_iter().collect();
     access.events = events;
-    access.check.clone_from(&all.check);
+    access.check.clone_from(&arguments.check);
     let rights = Rights::of(&access.sources);
     // The host may be linked later, and linked sites recognise a cluster by its identity.
     access.resources = rights.member;
@@ -172,7 +170,7 @@ fn access(all: &JoinArguments, sources: Vec<String>, events: bool) -> Access {
         }),
         (None, Some(true)) => Some(Credential::NonExpiringToken),
         (None, Some(false)) => Some(Credential::ExpiringToken),
-        (None, None) => all.token_user.clone().map(|user| Credential::TokenFile { user }),
+        (None, None) => arguments.token_user.clone().map(|user| Credential::TokenFile { user }),
     };
     access
 }

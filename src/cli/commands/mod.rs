@@ -92,7 +92,7 @@ impl CommandLine {
     /// Runs the command. Exit code 0: fine; 1: findings; 2: wrong usage, refused settings, or an input that cannot be
     /// opened at all.
     pub fn execute(&self) -> ExitCode {
-        let mut output = Output::new(self.common.color).with_notation(self.notation);
+        let mut output = Output::new(self.common.color);
         let result = match &self.command {
             Command::Completions(completions) => {
                 let mut script = Vec::new();
@@ -100,7 +100,7 @@ impl CommandLine {
                 let written = output.print(&String::from_utf8_lossy(&script));
                 written.map(|()| Outcome::Fine).map_err(Into::into)
             }
-            Command::Settings(arguments) if arguments.command.schema => {
+            Command::Settings(arguments) if arguments.schema => {
                 let schema = publishers::settings_schema();
                 output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)
             }
@@ -182,13 +182,13 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
         Command::Run(_) if settings.is_agent() => agent::run(settings, output),
         Command::Run(_) => run::run(settings, output, &[], |_, _| Vec::new()),
         Command::Serve(serve) => serve::serve(&serve.files, settings, output),
-        Command::Records(records) => records::print(&records.command, records.view.as_deref(), settings, output),
+        Command::Records(records) => records::print(records, settings, output),
         Command::Check(check) => check::check(check, settings, output),
         Command::Lookup(lookup) => lookup::lookup(lookup, arguments, settings, output),
         Command::Explain(explain) => explain::explain(explain, &arguments.common, settings, output),
         Command::Simulate(simulate) => simulate::simulate(simulate, settings, output),
         Command::Plan(plan) => plan::plan(plan, settings, output),
-        Command::Status(status) => status::status(&status.command, status.view.as_deref(), settings, output),
+        Command::Status(status) => status::status(status, settings, output),
         Command::Sites(sites) => sites::sites(sites, settings, output),
         Command::Findings(findings) => findings::findings(findings, settings, output),
         Command::History(history) => history::history(history, settings, output),

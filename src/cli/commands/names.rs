@@ -1,6 +1,6 @@
 //! `mcdns names`: lists the names of a running server, like the console's page "Names".
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
 use mcdns_admin::{
     PARTLY_DOWN,
@@ -28,14 +28,8 @@ pub(super) fn names(arguments: &args::Names, settings: &Settings, output: Output
     let joined = |items: &[String], separator| (!items.is_empty()).then(|| items.join(separator));
     // The states of workloads are in lower case. The API has another parameter for the more detailed states of names.
     let (workload, state) = match arguments.state.clone() {
-        Some(state) if state.starts_with(char::is_lowercase) => {
-            ensure!(
-                arguments.workload.is_none(),
-                "--workload means the same as --state\n  help: leave one of them out"
-            );
-            (Some(state), None)
-        }
-        state => (arguments.workload.clone(), state),
+        Some(state) if state.starts_with(char::is_lowercase) => (Some(state), None),
+        state => (None, state),
     };
     let query = [
         ("q", joined(&arguments.search, " ")),
@@ -47,10 +41,10 @@ pub(super) fn names(arguments: &args::Names, settings: &Settings, output: Output
         ("view", arguments.view.clone()),
     ];
     let names: Vec<NameSummary> = port.request_all("names", &query)?;
-    match arguments.output {
-        args::Output::Json => output.print_data(&names)?,
-        args::Output::Text if names.is_empty() => output.say(&format!("no name matches at {}", port.describe())),
-        args::Output::Text => {
+    match arguments.output.notation() {
+        Some(notation) => output.print_data(notation, &names)?,
+        None if names.is_empty() => output.say(&format!("no name matches at {}", port.describe())),
+        None => {
             let rows: Vec<_> = names.iter().map(|name| row(name, output)).collect();
             let headers =
                 ["NAME", "STATE", "TRAFFIC", "SOURCE"].into_iter().chain(names[0].view.as_ref().map(|_| "VIEW"));

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     args::{self, PlanOutput},
-    output::Output,
+    output::{Notation, Output},
     settings::Settings,
 };
 
@@ -30,8 +30,8 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
         None => from_server(arguments, settings, output)?,
     };
     // The server confirms an applied plan in text, whatever the format.
-    let is_data = arguments.output == PlanOutput::Json && !arguments.apply;
-    let text = if is_data { output.notation().translate(answer.text)? } else { answer.text };
+    let is_yaml = arguments.output == PlanOutput::Yaml && !arguments.apply;
+    let text = if is_yaml { Notation::Yaml.translate(answer.text)? } else { answer.text };
     output.print(&text)?;
     if arguments.directory.is_none() && !arguments.apply && !settings.publish.value.to.is_empty() {
         output.say("this plan uses the running server's settings; to review others: mcdns plan DIR --settings FILE");
@@ -88,7 +88,7 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
     findings.extend(limitations.iter().map(RatedLimitation::diagnostic));
     let format = match arguments.output {
         PlanOutput::Text => PlanFormat::Text,
-        PlanOutput::Json => PlanFormat::Json,
+        PlanOutput::Json | PlanOutput::Yaml => PlanFormat::Json,
         PlanOutput::Markdown => PlanFormat::Markdown,
     };
     let publishers: Vec<_> = destinations.into_iter().map(|one| one.publisher).collect();
@@ -96,16 +96,15 @@ fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &S
 }
 
 fn from_server(arguments: &args::Plan, settings: &Settings, output: Output) -> Result<PlanAnswer> {
-    let admin = arguments.admin_url.server(arguments.admin);
     let to = ("to", arguments.to.clone());
-    let choice = ServerChoice { admin: admin.as_deref(), host: &arguments.host, settings, output };
+    let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     if arguments.apply {
         let query = [to, ("checksum", arguments.checksum.clone()), ("force", Some(arguments.force.to_string()))];
         return choice.local_only()?.request(Method::POST, "plan", &query, LONG_TIMEOUT);
     }
     let form = match arguments.output {
         PlanOutput::Text => "text",
-        PlanOutput::Json => "json",
+        PlanOutput::Json | PlanOutput::Yaml => "json",
         PlanOutput::Markdown => "markdown",
     };
     choice.local_first()?.request(Method::GET, "plan", &[to, ("output", Some(form.to_owned()))], LONG_TIMEOUT)

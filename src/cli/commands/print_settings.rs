@@ -5,12 +5,12 @@ use kube::ResourceExt as _;
 use mcdns_model::check::OneLine;
 
 use super::{Outcome, kube_clients, single_thread_runtime};
-use crate::{args::command_line::SettingsArguments, output::Output, settings::Settings};
+use crate::{args, output::Output, settings::Settings};
 
 /// Prints the local settings, or the installed ones if a flag selects a host cluster.
-pub(super) fn print(arguments: &SettingsArguments, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn print(arguments: &args::Settings, settings: &Settings, output: Output) -> Result<Outcome> {
     let host = &arguments.host;
-    let server = &arguments.command.server;
+    let server = &arguments.server;
     if host.context.is_none() && host.kubeconfig.is_none() && host.kubefed_namespace.is_none() {
         output.print(&settings.describe())?;
         return Ok(Outcome::Fine);

@@ -16,11 +16,12 @@ use crate::{
 };
 
 /// Prints what would be served or written.
-pub(super) fn print(arguments: &Records, view: Option<&str>, settings: &Settings, output: Output) -> Result<Outcome> {
+pub(super) fn print(arguments: &Records, settings: &Settings, output: Output) -> Result<Outcome> {
     let loaded = match live::directory_to_read(arguments.directory.as_deref(), &arguments.host, settings) {
         Some(path) => load::load(path, settings, output)?,
         None => live::load(&arguments.host, settings, output)?,
     };
+    let view = arguments.view.as_deref();
     let view = if arguments.output == RecordsOutput::Zone { view } else { view.or(settings.dns_endpoint_view()) };
     let engine = select_view(&loaded.engine, view, None)?;
     let objects = || host_objects_in(&loaded.engine, view, &settings.dns_endpoint_groups.value);

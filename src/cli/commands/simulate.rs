@@ -105,10 +105,10 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
         one.view.iter().cloned().chain(cells).collect::<Vec<_>>()
     };
     let rows: Vec<_> = simulation.names.iter().map(row).collect();
-    match format {
-        args::Output::Json => output.print_data(simulation)?,
-        args::Output::Text if rows.is_empty() => {}
-        args::Output::Text => {
+    match format.notation() {
+        Some(notation) => output.print_data(notation, simulation)?,
+        None if rows.is_empty() => {}
+        None => {
             let headers = ["VIEW", "NAME", "BEFORE", "AFTER", "RESULT", "TTL", "WITHIN"];
             output.print(&output.table(&headers[usize::from(simulation.names[0].view.is_none())..], &rows))?;
         }

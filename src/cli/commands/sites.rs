@@ -48,10 +48,10 @@ pub(super) fn sites(arguments: &args::Sites, settings: &Settings, output: Output
     if sites.iter().any(|site| site.local && site.role == "agent") {
         bail!("this site is an agent, which receives no reports\n  help: name a server site with --context");
     }
-    match arguments.output {
-        args::Output::Json => output.print_data(&sites)?,
-        args::Output::Text if sites.is_empty() => output.say("this site is not linked; see `mcdns link --help`"),
-        args::Output::Text => {
+    match arguments.output.notation() {
+        Some(notation) => output.print_data(notation, &sites)?,
+        None if sites.is_empty() => output.say("this site is not linked; see `mcdns link --help`"),
+        None => {
             let row = |site: &SiteSummary| site.cells(now()).map(|cell| OneLine(&cell).to_string()).to_vec();
             let headings = SiteSummary::COLUMNS.map(str::to_uppercase);
             let rows = sites.iter().map(row);

@@ -22,15 +22,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const CLEAR_SCREEN: &str = "\u{1b}[H\u{1b}[J";
 
 /// Prints the outages, the checklist, and the overview of one replica.
-pub(super) fn status(
-    arguments: &args::Status,
-    view: Option<&str>,
-    settings: &Settings,
-    output: Output,
-) -> Result<Outcome> {
+pub(super) fn status(arguments: &args::Status, settings: &Settings, output: Output) -> Result<Outcome> {
     let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     let filter = Filter {
-        view,
+        view: arguments.view.as_deref(),
         scope: arguments.scope.as_deref(),
         namespace: arguments.namespace.as_deref(),
         shows_all: arguments.all,
@@ -76,11 +71,11 @@ fn announce(report: &Report, choice: ServerChoice<'_>) {
 /// Returns what goes to standard output.
 fn format(report: &Report, filter: Filter<'_>, form: args::Output, output: Output) -> Result<String> {
     let Report { checks, server, .. } = report;
-    if form == args::Output::Json {
+    if let Some(notation) = form.notation() {
         let mut json = server.as_ref().map_or(Ok(json!({})), |(_, overview)| serde_json::to_value(overview))?;
         json["verdict"] = json!(Verdict::of(checks));
         json["checks"] = json!(checks);
-        return output.notation().format(&json);
+        return notation.format(&json);
     }
     let Ok((port, overview)) = server else { return Ok(render::checklist(checks, None, filter, output)) };
     let parts = [
@@ -98,10 +93,10 @@ fn watch(choice: ServerChoice<'_>, filter: Filter<'_>, form: args::Output) -> Re
     let output = choice.output;
     let first = gather(choice, filter)?;
     announce(&first, choice);
-    let separator = match form {
-        args::Output::Json => output.notation().separator(),
-        args::Output::Text if output.is_terminal() => CLEAR_SCREEN,
-        args::Output::Text => "---\n",
+    let separator = match form.notation() {
+        Some(notation) => notation.separator(),
+        None if output.is_terminal() => CLEAR_SCREEN,
+        None => "---\n",
     };
     let mut report = Ok(first);
     let mut shown = String::new();

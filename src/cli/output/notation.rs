@@ -13,9 +13,8 @@ use serde::{
 use serde_json::{Value, value::RawValue};
 
 /// The syntax of machine-readable output.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Notation {
-    #[default]
     Json,
     Yaml,
 }
