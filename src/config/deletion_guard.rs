@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use super::{
-    Settings,
     layers::{Layers, Setting},
     schema,
 };
@@ -21,14 +20,9 @@ pub struct DeletionGuardSettings {
     pub settle: Setting<Duration>,
     /// `window`: deletions in the host cluster are counted as one event if they are at most this far apart.
     pub window: Setting<Duration>,
-}
-
-impl Settings {
-    /// `deletionGuard.publishedPercent`: the share of a zone's names, from 1 to 100, above which a publisher holds the
-    /// deletions of one cause.
-    pub fn published_percent(&self) -> u32 {
-        self.published_percent.value
-    }
+    /// `publishedPercent`: the share of a zone's names, from 1 to 100, above which a publisher holds the deletions of
+    /// one cause.
+    pub published_percent: Setting<u32>,
 }
 
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::DeletionGuard) -> DeletionGuardSettings {
@@ -37,6 +31,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &schema::DeletionGuard) -> 
         percent: layers.value(&section.percent, 80),
         settle: layers.value(&section.settle, Duration::from_secs(1)),
         window: layers.value(&section.window, Duration::from_secs(10)),
+        published_percent: layers.value(&section.published_percent, 30),
     }
 }
 
@@ -63,9 +58,9 @@ mod tests {
     fn a_new_published_percent_needs_a_restart() {
         let running = plain("version: 1\n").expect("valid settings");
         let mut reloaded = plain("version: 1\ndeletionGuard: {publishedPercent: 100}\n").expect("valid settings");
-        assert_eq!(reloaded.published_percent(), 100);
+        assert_eq!(reloaded.deletion_guard.published_percent.value, 100);
         let paths: Vec<_> = reloaded.keep_fixed(&running).iter().map(|fixed| fixed.path).collect();
         assert_eq!(paths, ["deletionGuard.publishedPercent"]);
-        assert_eq!(reloaded.published_percent(), 30);
+        assert_eq!(reloaded.deletion_guard.published_percent.value, 30);
     }
 }

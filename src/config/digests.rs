@@ -19,14 +19,14 @@ pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
     // Sites may have different publishers, and compare only the topics that both have. Each publisher therefore gets
     // its own topics.
     let publishers = settings.publish.value.to.iter().filter_map(|publisher| {
-        Some((
-            format!("view of publisher {}", publisher.name),
-            [settings.publisher_view(&publisher.name)?.to_owned()].into(),
-        ))
+        Some((format!("view of publisher {}", publisher.name), [publisher.view.clone()?].into()))
     });
-    let levels = settings.publish.value.to.iter().map(|publisher| {
-        (format!("levels of publisher {}", publisher.name), [set(settings.publisher_levels(&publisher.name))].into())
-    });
+    let levels = settings
+        .publish
+        .value
+        .to
+        .iter()
+        .map(|publisher| (format!("levels of publisher {}", publisher.name), [set(&publisher.levels)].into()));
     let topics = topics(settings).into_iter().map(|(topic, lines)| (topic.to_owned(), lines));
     topics.chain(publishers).chain(levels).map(|(topic, lines)| (topic, digest(&lines))).collect_btree()
 }

@@ -59,6 +59,8 @@ pub struct KubernetesSettings {
     pub lease_identity: Setting<Option<String>>,
     /// `lease.duration`: time without a renewal after which another replica takes over.
     pub lease_duration: Setting<Duration>,
+    /// `writesPerSecond`: the average rate of writes of statuses and DNSEndpoints.
+    pub writes_per_second: Setting<u32>,
 }
 
 impl KubernetesSettings {
@@ -95,6 +97,7 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>,
         lease_identity: layers.optional(&lease.identity, None),
         lease_duration: layers.value(&lease.duration, Duration::from_secs(15)),
         is_mentioned: layers.mentions(section),
+        writes_per_second: layers.value(&section.writes_per_second, 50),
     }
 }
 

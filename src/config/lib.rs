@@ -68,7 +68,7 @@ use mcdns_engine::{DEFAULT_TTL, EmptyLevels, StatusEntries, TrafficOptions};
 use mcdns_model::{
     LabelSelector, bounded,
     check::{Finding, FindingCode},
-    collections::{CollectBTree as _, SortedMap, StableSort as _},
+    collections::{CollectBTree as _, StableSort as _},
     discovery::DiscoveryOptions,
     redact,
     traffic::ProbeLimits,
@@ -94,8 +94,8 @@ pub use layers::{Origin, Setting};
 pub use nacos::{NacosServer, NacosSettings};
 pub use probes::{ProbeSettings, is_vantage_point};
 pub use provider::Provider;
-pub use publish::{DestinationSettings, PROVIDERS, ProviderSection, PublishSettings};
-pub use schema::{schema, schema_with};
+pub use publish::{DestinationSettings, ProviderSection, PublishSettings};
+pub use schema::schema;
 pub use self_check::SelfCheckSettings;
 pub use server::{DnstapSettings, ServerSettings, UserSettings};
 pub use site::SiteSettings;
@@ -131,8 +131,6 @@ pub struct Settings {
     pub grace: Setting<Duration>,
     /// The rest of `sources.kubernetes`.
     pub kubernetes: KubernetesSettings,
-    /// `sources.kubernetes.writesPerSecond`: the average rate of writes of statuses and DNSEndpoints.
-    pub writes_per_second: Setting<u32>,
     /// `sources.skydns`.
     pub skydns: SkyDnsSettings,
     /// The sources of discovered names.
@@ -206,9 +204,7 @@ pub struct Settings {
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
     discovery_ttl: Setting<Ttl>,
-    published_percent: Setting<u32>,
     token_files: Setting<Vec<TokenFile>>,
-    publish_scopes: publish::DestinationScopes,
     /// The installation's `provider_zones`. [`Settings::with_installed`] stores them here, because it does not copy the
     /// `publish` section that they are computed from.
     installed_provider_zones: Option<BTreeSet<OwnerName>>,
@@ -466,9 +462,9 @@ impl Settings {
         let (sources, kubernetes) = (&document.sources, &document.sources.kubernetes);
         keep!(self, running, document => state_dir);
         keep!(self, running, sources => directory, hosts, token_files);
-        keep!(self, running, kubernetes => system_namespace, writes_per_second);
+        keep!(self, running, kubernetes => system_namespace);
         let (new, old) = (&mut self.kubernetes, &running.kubernetes);
-        keep!(new, old, kubernetes => enabled, kubeconfig, context, host_only);
+        keep!(new, old, kubernetes => writes_per_second, enabled, kubeconfig, context, host_only);
         keep!(new, old, kubernetes.health => mode, period, timeout, failure_threshold, success_threshold);
         keep!(new, old, kubernetes.lease => lease_name = name, lease_identity = identity, lease_duration = duration);
         keep!(self.skydns, running.skydns, sources.skydns => endpoints, zones, prefix, min_lease_ttl, max_lease_ttl);
@@ -487,11 +483,8 @@ impl Settings {
         keep!(new, old, document.probes => allowed_networks, allowed_ports, vantage_point, peers, listen);
         keep!(new, old, document.probes => token_file, certificate, key, ca);
         keep!(self, running, document.dns_endpoints => dns_endpoint_groups = groups, dns_endpoint_reads = read);
-        keep!(self.deletion_guard, running.deletion_guard, document.deletion_guard => min_objects, percent, settle, window);
-        keep!(self, running, document.deletion_guard => published_percent);
-        let scopes = keep_zones(&mut self.publish_scopes, &running.publish_scopes, "publish");
-        let scopes = scopes.filter(|_| self.publish.value == running.publish.value);
-        changed.extend(scopes.map(|fixed| Fixed { origin: self.publish.origin.clone(), ..fixed }));
+        let (new, old) = (&mut self.deletion_guard, &running.deletion_guard);
+        keep!(new, old, document.deletion_guard => min_objects, percent, settle, window, published_percent);
         keep!(self, running, document => publish);
         keep!(self, running, document.admin => admin = listen);
         let (new, old) = (&mut self.admin_access, &running.admin_access);
@@ -529,7 +522,6 @@ impl Settings {
         let Document { sources, serve, log, .. } = document;
         let (mut keys, zones);
         let mut warnings = Vec::new();
-        let mut publish_scopes = SortedMap::new();
         Self {
             state_dir: layers.optional(&document.state_dir, flag("--state-dir", flags.state_dir.clone())),
             directory: layers.optional(&sources.directory, flag("DIR", flags.directory.clone())),
@@ -541,7 +533,6 @@ impl Settings {
             ),
             grace: layers.value(&sources.kubernetes.health.grace, Duration::from_mins(1)),
             kubernetes: kubernetes::read(layers, &sources.kubernetes, flags),
-            writes_per_second: layers.value(&sources.kubernetes.writes_per_second, 50),
             skydns: skydns::read(layers, &sources.skydns, flags, &mut warnings),
             discovery: discovery::read(layers, sources),
             advertise: layers.values(&serve.advertise, Vec::new(), None),
@@ -562,8 +553,7 @@ impl Settings {
             updates: zones.updates,
             signing: zones.signing,
             signing_disabled: zones.signing_disabled,
-            publish: publish::read(layers, &document.publish, &mut publish_scopes),
-            publish_scopes,
+            publish: publish::read(layers, &document.publish),
             installed_provider_zones: None,
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
             member_selector: selector::read_members(layers, &document.member_selector),
@@ -574,7 +564,6 @@ impl Settings {
             probes: probes::read(layers, &document.probes),
             self_check: self_check::read(layers, &document.self_check),
             deletion_guard: deletion_guard::read(layers, &document.deletion_guard),
-            published_percent: layers.value(&document.deletion_guard.published_percent, 30),
             dns_endpoint_groups: layers.values(&document.dns_endpoints.groups, vec![OWN_GROUP], None).map(to_strings),
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             views: views::read(layers, document),

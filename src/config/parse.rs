@@ -17,15 +17,12 @@ const MAX_DURATION: Duration = Duration::from_hours(100 * 365 * 24);
 
 /// A parse error: why a value is invalid, and how to correct it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Misfit {
+pub struct ParseError {
     /// What is wrong.
     pub message: String,
     /// How to correct it.
     pub help: String,
 }
-
-/// The internal name of `Misfit`, whose public name is kept for compatibility.
-pub(crate) type ParseError = Misfit;
 
 impl ParseError {
     pub(crate) fn new(message: impl Into<String>, help: impl Into<String>) -> Self {

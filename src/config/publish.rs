@@ -11,10 +11,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::EmptyLevels;
-use mcdns_model::{
-    collections::{CollectBTree as _, SortedMap},
-    redact,
-};
+use mcdns_model::{collections::CollectBTree as _, redact};
 use mcdns_plan::{ManagerId, PlanOptions, Policy};
 use serde_json::Value;
 
@@ -27,9 +24,6 @@ use super::{
     schema,
     tree::{Content, Node},
 };
-
-/// The keys of the provider sections. `rfc2136` is valid too, but adding it would change the type of this public array.
-pub const PROVIDERS: [&str; 4] = ["etcd", "route53", "webhook", "memory"];
 
 /// The values of `levels`. A service has a global name, and a name for each region and availability zone.
 pub(crate) const LEVELS: [&str; 3] = ["global", "region", "availabilityZone"];
@@ -50,21 +44,20 @@ pub struct DestinationSettings {
     pub name: String,
     /// Apexes of the zones to publish; empty if the entry only delegates.
     pub zones: Vec<OwnerName>,
-    /// `policy` and `adopt`. A [dry run](Settings::is_dry_run) plans like `sync`.
+    /// `view`: the entry of `serve.views` whose answers are published.
+    pub view: Option<String>,
+    /// `delegate`: the zones that the provider delegates to mcdns.
+    pub delegate: Vec<OwnerName>,
+    /// `policy` and `adopt`. A dry run plans like `sync`.
     pub options: PlanOptions,
+    /// Whether `policy` is `dry-run`.
+    pub is_dry_run: bool,
+    /// `levels`: the levels of service names that are published.
+    pub levels: Vec<&'static str>,
     /// `emptyLevels`, if it overrides the top-level setting.
     pub empty_levels: Option<EmptyLevels>,
     /// The provider and its settings.
     pub provider: ProviderSection,
-}
-
-/// Further settings of an entry of `publish.to`. Adding them to [`DestinationSettings`] would break its public API.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct DestinationScope {
-    view: Option<String>,
-    delegate: Vec<OwnerName>,
-    mode: Mode,
-    levels: Vec<&'static str>,
 }
 
 /// The value of `policy`.
@@ -74,18 +67,10 @@ pub(crate) enum Mode {
     DryRun,
 }
 
-/// The scope of each entry, by its name.
-pub(super) type DestinationScopes = SortedMap<String, DestinationScope>;
-
 impl Settings {
-    /// `view` of the entry of `publish.to` with this name.
-    pub fn publisher_view(&self, name: &str) -> Option<&str> {
-        self.publish_scopes.get(name)?.view.as_deref()
-    }
-
     /// Whether the entry of `publish.to` with this name has `policy: dry-run`.
     pub fn is_dry_run(&self, name: &str) -> bool {
-        self.publish_scopes.get(name).is_some_and(|scope| scope.mode == Mode::DryRun)
+        self.publish.value.to.iter().any(|entry| entry.name == name && entry.is_dry_run)
     }
 
     /// The zones for which clients query a provider instead of mcdns. That is assumed if every view of the zone is
@@ -94,15 +79,14 @@ impl Settings {
         if let Some(zones) = &self.installed_provider_zones {
             return zones.clone();
         }
-        let entries = || self.publish.value.to.iter().filter(|entry| entry.provider.kind() != Some(Provider::Memory));
+        let entries = || self.publish.value.to.iter().filter(|entry| entry.provider.kind != Provider::Memory);
         let is_provider_zone = |zone: &&OwnerName| {
             let own = || entries().filter(|entry| entry.zones.contains(zone));
             let delegates = |entry: &DestinationSettings| {
                 let has_parent = entry.zones.iter().any(|parent| zone.is_below(parent));
-                self.delegated_zones(&entry.name).contains(zone)
-                    || has_parent && own().all(|own| own.provider.word != entry.provider.word)
+                entry.delegate.contains(zone) || has_parent && own().all(|own| own.provider.kind != entry.provider.kind)
             };
-            self.views().iter().all(|view| own().any(|entry| self.publisher_view(&entry.name) == Some(&*view.name)))
+            self.views().iter().all(|view| own().any(|entry| entry.view.as_deref() == Some(&*view.name)))
                 && !self.signing.contains_key(*zone)
                 && !entries().any(delegates)
         };
@@ -114,7 +98,7 @@ impl Settings {
         let entries = &self.publish.value.to;
         let is_geolocated = |zone: &&OwnerName| {
             let mut own = entries.iter().filter(|entry| entry.zones.contains(zone));
-            own.all(|entry| entry.provider.kind() == Some(Provider::Route53) && !self.is_dry_run(&entry.name))
+            own.all(|entry| entry.provider.kind == Provider::Route53 && !entry.is_dry_run)
         };
         entries.iter().flat_map(|entry| &entry.zones).filter(is_geolocated).cloned().collect_btree()
     }
@@ -123,30 +107,19 @@ impl Settings {
     pub fn route53_zones(&self) -> Vec<(OwnerName, Option<String>)> {
         let mut zones = Vec::new();
         for entry in &self.publish.value.to {
-            if entry.provider.kind() == Some(Provider::Route53) && !self.is_dry_run(&entry.name) {
-                let view = self.publisher_view(&entry.name).map(str::to_owned);
-                zones.extend(entry.zones.iter().map(|zone| (zone.clone(), view.clone())));
+            if entry.provider.kind == Provider::Route53 && !entry.is_dry_run {
+                zones.extend(entry.zones.iter().map(|zone| (zone.clone(), entry.view.clone())));
             }
         }
         zones
-    }
-
-    /// `levels` of the entry of `publish.to` with this name.
-    pub fn publisher_levels(&self, name: &str) -> &[&'static str] {
-        self.publish_scopes.get(name).map_or(&LEVELS, |scope| &scope.levels)
-    }
-
-    /// `delegate` of the entry of `publish.to` with this name.
-    pub fn delegated_zones(&self, name: &str) -> &[OwnerName] {
-        self.publish_scopes.get(name).map_or(&[], |scope| &scope.delegate)
     }
 }
 
 /// A provider's unparsed settings. Equality ignores their position in the file.
 #[derive(Debug, Clone)]
 pub struct ProviderSection {
-    /// The provider's name: one of [`PROVIDERS`], or `rfc2136`.
-    pub word: &'static str,
+    /// The provider.
+    pub kind: Provider,
     /// The mapping as written: whole numbers, `true` and `false` without quotes are parsed, everything else is text.
     pub value: Value,
     /// The settings file.
@@ -159,27 +132,16 @@ pub struct ProviderSection {
     pub places: BTreeMap<String, (u32, u32)>,
 }
 
-impl ProviderSection {
-    /// The provider; `None` only in a section that another program has constructed.
-    pub fn kind(&self) -> Option<Provider> {
-        Provider::ALL.iter().copied().find(|provider| provider.as_str() == self.word)
-    }
-}
-
 impl PartialEq for ProviderSection {
     fn eq(&self, other: &Self) -> bool {
-        (self.word, &self.value) == (other.word, &other.value)
+        (self.kind, &self.value) == (other.kind, &other.value)
     }
 }
 
 impl Eq for ProviderSection {}
 
 /// Reads `publish`. Invalid entries are reported and skipped.
-pub(super) fn read(
-    layers: &mut Layers<'_>,
-    section: &Field<schema::Publish>,
-    scopes: &mut DestinationScopes,
-) -> Setting<PublishSettings> {
+pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Publish>) -> Setting<PublishSettings> {
     let mut settings = PublishSettings { manager: layers.file_value(&section.manager), to: Vec::new() };
     if !section.to.is_empty() && !layers.has(&section.manager) {
         let help = "name this installation, the same in all its replicas and in no other installation: manager: prod";
@@ -187,24 +149,20 @@ pub(super) fn read(
     }
     for entry in section.to.iter() {
         let rows = layers.rows.len();
-        let Some((destination, scope)) = read_destination(layers, entry) else {
+        let Some(destination) = read_destination(layers, entry) else {
             layers.rows.truncate(rows);
             continue;
         };
         if settings.to.iter().any(|other| other.name == destination.name) {
             layers.refuse_at(&entry.name, entry, ParseError::new("is used twice", "give each entry its own name"));
         } else {
-            scopes.insert(destination.name.clone(), scope);
             settings.to.push(destination);
         }
     }
     Setting { value: settings, origin: if layers.has(section) { layers.origin(section) } else { Origin::Default } }
 }
 
-fn read_destination(
-    layers: &mut Layers<'_>,
-    entry: &Field<schema::Destination>,
-) -> Option<(DestinationSettings, DestinationScope)> {
+fn read_destination(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Option<DestinationSettings> {
     if !layers.is_mapping(entry) {
         return None;
     }
@@ -236,16 +194,26 @@ fn read_destination(
     let levels = read_levels(layers, entry);
     let empty_levels = layers.file_value(&entry.empty_levels);
     let (provider, options) = (read_provider(layers, entry)?, PlanOptions { policy, adopt });
-    if !delegate.is_empty() && !provider.kind().is_some_and(Provider::can_delegate) {
-        let message = format!("is not supported by the provider {}", provider.word);
+    if !delegate.is_empty() && !provider.kind.can_delegate() {
+        let message = format!("is not supported by the provider {}", provider.kind.as_str());
         let able: Vec<_> =
             Provider::ALL.iter().copied().filter(|one| one.can_delegate()).map(Provider::as_str).collect();
         layers.refuse(&entry.delegate, &message, &format!("delegate in an entry with {}", able.join(" or ")));
         return None;
     }
     let has_work = !zones.is_empty() || !delegate.is_empty();
-    let destination = DestinationSettings { name: name?, zones, options, empty_levels, provider };
-    has_work.then_some((destination, DestinationScope { view, delegate, mode, levels }))
+    let is_dry_run = mode == Mode::DryRun;
+    has_work.then_some(DestinationSettings {
+        name: name?,
+        zones,
+        view,
+        delegate,
+        options,
+        is_dry_run,
+        levels,
+        empty_levels,
+        provider,
+    })
 }
 
 fn read_levels(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) -> Vec<&'static str> {
@@ -292,10 +260,10 @@ fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) ->
         Provider::Webhook => &entry.webhook,
         Provider::Memory => &entry.memory,
     };
-    let fields = Provider::ALL.iter().map(|provider| (section(*provider), provider.as_str()));
-    let mut found = fields.clone().filter_map(|(field, word)| Some((field, word, layers.node(field)?)));
-    let Some((field, word, node)) = found.next() else {
-        let words: Vec<_> = fields.map(|(_, word)| word).collect();
+    let fields = Provider::ALL.iter().map(|provider| (section(*provider), *provider));
+    let mut found = fields.clone().filter_map(|(field, kind)| Some((field, kind, layers.node(field)?)));
+    let Some((field, kind, node)) = found.next() else {
+        let words: Vec<_> = fields.map(|(_, kind)| kind.as_str()).collect();
         layers.refuse(entry, "names no provider", &format!("add one of {}", words.join(", ")));
         return None;
     };
@@ -308,7 +276,7 @@ fn read_provider(layers: &mut Layers<'_>, entry: &Field<schema::Destination>) ->
     show(layers, &path, node);
     let keys = if let Content::Map(entries) = &node.content { &entries[..] } else { &[] };
     let places = keys.iter().map(|(key, _)| (key.text.clone(), (key.line, key.column))).collect_btree();
-    Some(ProviderSection { word, value: value(node), file: layers.file.clone(), path, line: node.line, places })
+    Some(ProviderSection { kind, value: value(node), file: layers.file.clone(), path, line: node.line, places })
 }
 
 fn value(node: &Node) -> Value {

@@ -11,13 +11,8 @@ use crate::field::{Entries, Field, List, Mapping, Named, Values};
 #[allow(clippy::wildcard_imports, reason = "every format is used here")]
 use crate::formats::*;
 
-/// The JSON Schema of the settings file, with any keys allowed in provider sections.
-pub fn schema() -> Value {
-    schema_with(&[])
-}
-
 /// The JSON Schema of the settings file, given each provider's name and its keys with their descriptions.
-pub fn schema_with(providers: &[(&str, &[(&str, &str)])]) -> Value {
+pub fn schema(providers: &[(&str, &[(&str, &str)])]) -> Value {
     let mut schema = SchemaSettings::draft07().into_generator().into_root_schema_for::<Document>().to_value();
     schema["title"] = json!("mcdns settings");
     schema["required"] = json!(["version"]);

@@ -58,7 +58,7 @@ impl Settings {
                 .value
                 .to
                 .iter()
-                .filter(|destination| !self.is_dry_run(&destination.name))
+                .filter(|destination| !destination.is_dry_run)
                 .map(|destination| destination.name.clone())
                 .collect_btree(),
         }

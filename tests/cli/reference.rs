@@ -75,7 +75,7 @@ fn settings_are_those_of_the_schema() {
         .filter_map(|line| line.strip_suffix("default")?.split_once(' '))
         .map(|(key, value)| (key, value.trim()))
         .collect();
-    let schema = mcdns_config::schema();
+    let schema = mcdns_config::schema(&[]);
     let fields = fields("", &schema);
     // The default settings have no publisher.
     defaults.insert("publish.to[].policy", "sync");

@@ -377,7 +377,7 @@ fn record_type(text: &str) -> Result<RecordType, String> {
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is what `map_err` hands over")]
-fn error_with_help(error: parse::Misfit) -> String {
+fn error_with_help(error: parse::ParseError) -> String {
     format!("{}; {}", error.message, error.help)
 }
 

@@ -60,7 +60,7 @@ pub(super) fn explain(
             let mut explanation = explain(engine);
             let views = publisher_views(settings);
             for one in settings.publish.value.to.iter().filter(|one| views.reads(engine, &one.name)) {
-                let zones = settings.delegated_zones(&one.name).iter();
+                let zones = one.delegate.iter();
                 explanation
                     .hints
                     .extend(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));

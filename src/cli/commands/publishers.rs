@@ -26,7 +26,7 @@ pub fn check_providers(settings: &Settings) -> Vec<Finding> {
 
 /// The thresholds of the publishers' deletion guard.
 pub(super) fn guard_options(settings: &Settings) -> GuardOptions {
-    GuardOptions { percent: settings.published_percent() as usize, ..GuardOptions::default() }
+    GuardOptions { percent: settings.deletion_guard.published_percent.value as usize, ..GuardOptions::default() }
 }
 
 /// The destinations of the settings, in order. Entries that their provider refuses are reported as findings instead.
@@ -44,7 +44,7 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
     for (index, one) in publish.to.iter().enumerate() {
         if let Some(why) = publish.to[..index]
             .iter()
-            .find_map(|earlier| view_conflict(settings, earlier, one).or_else(|| zone_conflict(earlier, one)))
+            .find_map(|earlier| view_conflict(earlier, one).or_else(|| zone_conflict(earlier, one)))
         {
             findings.push(provider_finding(&one.provider, &why));
             continue;
@@ -56,7 +56,7 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
         match publisher(one, manager, keys, settings) {
             Ok(publisher) => {
                 if let Some(registry) = publisher.registry() {
-                    registry.delegate(settings.delegated_zones(&one.name));
+                    registry.delegate(&one.delegate);
                 }
                 accepted.push((one, publisher));
             }
@@ -82,20 +82,20 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
 /// The view and the levels of each publisher.
 pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
     let entries = settings.publish.value.to.iter();
-    let omitted_by = |publishers: &[&str]| {
-        let lacks = |level| publishers.iter().any(|name| !settings.publisher_levels(name).contains(&level));
+    let omitted_by = |publishers: &[&DestinationSettings]| {
+        let lacks = |level| publishers.iter().any(|one| !one.levels.contains(&level));
         OmittedLevels::new(lacks("region"), lacks("availabilityZone"))
     };
-    let mut by_zone: SortedMap<_, Vec<&str>> = SortedMap::new();
+    let mut by_zone: SortedMap<_, Vec<_>> = SortedMap::new();
     for one in entries.clone() {
         for zone in &one.zones {
             // A dry run never deletes the names that its `levels` omits, so it must not change what the other
             // publishers write.
-            by_zone.entry(zone).or_default().extend((!settings.is_dry_run(&one.name)).then_some(one.name.as_str()));
+            by_zone.entry(zone).or_default().extend((!one.is_dry_run).then_some(one));
         }
     }
     let omitted = entries.clone().map(|one| {
-        let own = [one.name.as_str()];
+        let own = [one];
         // A CNAME or other reference into a zone that this publisher lacks may be resolved at any publisher of that
         // zone. Its target counts as omitted if any of them omits it.
         let zones = by_zone.iter().map(|(&zone, publishers)| {
@@ -104,7 +104,7 @@ pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
         let zones = zones.filter(|(_, omitted)| !omitted.is_empty()).collect();
         (one.name.clone(), OmittedLevels { zones, ..omitted_by(&own) })
     });
-    let views = entries.filter_map(|one| Some((one.name.clone(), settings.publisher_view(&one.name)?.to_owned())));
+    let views = entries.filter_map(|one| Some((one.name.clone(), one.view.clone()?)));
     views.collect::<PublisherViews>().omitting(omitted.collect())
 }
 
@@ -116,16 +116,12 @@ fn publisher(
     all: &Settings,
 ) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
     let DestinationSettings { name, zones, provider: section, .. } = settings;
-    let Some(provider) = section.kind() else {
-        let message = format!("the provider {} is not available in this version", section.word);
-        return Err(vec![SettingError::new("", message)]);
-    };
-    match provider {
+    match section.kind {
         Provider::Memory => Ok(Arc::new(Memory::new(name, manager.clone(), Store::new(zones.iter().cloned())))),
         Provider::Etcd => mcdns_etcd::open(name, zones, manager, &section.value),
         Provider::Route53 => mcdns_route53::open(name, zones, manager, &section.value),
         Provider::Rfc2136 => {
-            let view = rfc2136_view(all, name);
+            let view = rfc2136_view(all, settings);
             mcdns_rfc2136::publisher(name, zones, manager, &section.value, keys.lookup(), view.as_ref())
         }
         Provider::Webhook => mcdns_webhook::open(name, zones, manager, &section.value),
@@ -144,15 +140,15 @@ pub(super) fn settings_schema() -> serde_json::Value {
         Provider::Memory => None,
     };
     let sections = Provider::ALL.iter().filter_map(|provider| Some((provider.as_str(), keys(*provider)?)));
-    mcdns_config::schema_with(&sections.collect::<Vec<_>>())
+    mcdns_config::schema(&sections.collect::<Vec<_>>())
 }
 
-fn rfc2136_view<'a>(settings: &'a Settings, publisher: &str) -> Option<mcdns_rfc2136::View<'a>> {
-    let name = settings.publisher_view(publisher)?;
+fn rfc2136_view<'a>(settings: &'a Settings, entry: &'a DestinationSettings) -> Option<mcdns_rfc2136::View<'a>> {
+    let name = entry.view.as_deref()?;
     let mut others = Vec::new();
     for other in &settings.publish.value.to {
-        if other.provider.kind() == Some(Provider::Rfc2136) && settings.publisher_view(&other.name) != Some(name) {
-            let parents = settings.delegated_zones(&other.name).iter().map(|zone| parent(zone, &other.zones));
+        if other.provider.kind == Provider::Rfc2136 && other.view != entry.view {
+            let parents = other.delegate.iter().map(|zone| parent(zone, &other.zones));
             let apexes: BTreeSet<_> = parents.chain(other.zones.iter().cloned()).collect_btree();
             others.extend(apexes.into_iter().map(|apex| (apex, &other.provider.value)));
         }
@@ -182,14 +178,14 @@ fn overlap(one: &DestinationSettings, other: &DestinationSettings) -> Overlap {
 }
 
 fn shared_provider(one: &DestinationSettings, other: &DestinationSettings) -> Option<Provider> {
-    one.provider.kind().filter(|provider| other.provider.kind() == Some(*provider))
+    (one.provider.kind == other.provider.kind).then_some(one.provider.kind)
 }
 
 /// Describes the conflict if two entries write the same names. They share an owner ID (`publish.manager`), so each
 /// would delete the other's records.
 fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<SettingError> {
     let same_place = overlap(earlier, one) == Overlap::All;
-    let within = match one.provider.kind()? {
+    let within = match one.provider.kind {
         Provider::Etcd => OwnerName::is_at_or_below,
         Provider::Route53 | Provider::Rfc2136 | Provider::Webhook | Provider::Memory => OwnerName::eq,
     };
@@ -203,11 +199,7 @@ fn zone_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Op
 
 /// Describes the conflict if two entries with different views may write to one zone, which would expose one view to the
 /// clients of the other.
-fn view_conflict(
-    settings: &Settings,
-    earlier: &DestinationSettings,
-    one: &DestinationSettings,
-) -> Option<SettingError> {
+fn view_conflict(earlier: &DestinationSettings, one: &DestinationSettings) -> Option<SettingError> {
     let zone = one.zones.iter().find(|zone| earlier.zones.contains(zone))?;
     let (is_shared, help) = match shared_provider(earlier, one)? {
         Provider::Route53 => (
@@ -218,7 +210,7 @@ fn view_conflict(
             (overlap(earlier, one) == Overlap::All, "give each view its own destination")
         }
     };
-    (is_shared && settings.publisher_view(&earlier.name) != settings.publisher_view(&one.name)).then(|| {
+    (is_shared && earlier.view != one.view).then(|| {
         SettingError::new("", format!("`{}` has another view, and may publish {zone} to the same place", earlier.name))
             .with_help(help)
     })
@@ -226,7 +218,7 @@ fn view_conflict(
 
 /// Describes the problem if an entry's `delegate` conflicts with itself, its `zones` or another entry.
 fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option<SettingError> {
-    let delegated = settings.delegated_zones(&one.name);
+    let delegated = &one.delegate;
     delegated.iter().enumerate().find_map(|(index, zone)| {
         if let Some(hidden) = one.zones.iter().find(|published| published.is_at_or_below(zone)) {
             return Some(
@@ -248,7 +240,7 @@ fn delegation_conflict(settings: &Settings, one: &DestinationSettings) -> Option
         // Two entries would compete for the delegation, or for the lease record with which linked sites choose who
         // publishes the parent zone.
         let competes = |other: &&DestinationSettings| {
-            let mut theirs = settings.delegated_zones(&other.name).iter();
+            let mut theirs = other.delegate.iter();
             other.name != one.name
                 && overlap(other, one) == Overlap::All
                 && (other.zones.contains(&apex) || theirs.any(|cut| cut == zone || parent(cut, &other.zones) == apex))

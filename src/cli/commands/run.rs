@@ -64,10 +64,10 @@ pub(super) fn run(
             if builder.host.is_some() && !setup.site.name.is_empty() && !setup.site.join {
                 tokio::spawn(check_leases(builder.runtime.clone(), destinations.clone(), manager.clone(), setup));
             }
-            let names = settings.publish.value.to.iter().map(|one| one.name.clone());
+            let dry_runs = settings.publish.value.to.iter().filter(|one| one.is_dry_run);
             let publishers = Publishers::new(builder.runtime.clone(), destinations, manager, leadership)
                 .with_guard(guard_options(settings))
-                .with_dry_runs(names.filter(|name| settings.is_dry_run(name)).collect_btree());
+                .with_dry_runs(dry_runs.map(|one| one.name.clone()).collect_btree());
             builder.components.subscribers.push(Box::new(publishers.with_views(publisher_views(settings))));
         }
         add_logs(&mut builder, output);

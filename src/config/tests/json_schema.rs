@@ -39,7 +39,7 @@ fn validates(schema: &Value, value: &Value) -> bool {
 #[test]
 fn the_documented_example_is_valid() {
     let example = include_str!("../../../docs/reference/settings-example.yaml");
-    assert!(validates(&crate::schema(), &serde_saphyr::from_str(example).expect("YAML")));
+    assert!(validates(&crate::schema(&[]), &serde_saphyr::from_str(example).expect("YAML")));
 }
 
 #[rstest]
@@ -56,6 +56,6 @@ fn the_documented_example_is_valid() {
 #[case("clients: {regions: {lima: {latitude: -12.05, longitude: -77}}}", true)]
 #[case("clients: {regions: {lima: {lat: -12.05}}}", false)]
 fn short_forms_are_valid_and_mistakes_are_not(#[case] text: &str, #[case] valid: bool) {
-    let schema = crate::schema_with(&[("etcd", &[("lease", "a duration")])]);
+    let schema = crate::schema(&[("etcd", &[("lease", "a duration")])]);
     assert_eq!(validates(&schema, &serde_saphyr::from_str(&format!("version: 1\n{text}")).expect("YAML")), valid);
 }

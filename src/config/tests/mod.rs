@@ -473,7 +473,7 @@ fn endpoint_groups_must_be_known_and_may_be_empty() {
 #[test]
 fn the_write_rate_has_a_minimum() {
     let text = |rate: u32| format!("version: 1\nsources: {{kubernetes: {{writesPerSecond: {rate}}}}}\n");
-    assert_eq!(accepted(&text(10)).writes_per_second.value, 10);
+    assert_eq!(accepted(&text(10)).kubernetes.writes_per_second.value, 10);
     assert!(refused(&text(9)).contains("sources.kubernetes.writesPerSecond: `9` is too low"));
 }
 

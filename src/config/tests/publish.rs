@@ -16,11 +16,11 @@ fn destinations_and_provider_sections_are_read() {
     let [coredns, aws] = &publish.to[..] else { panic!("{:?}", publish.to) };
     assert_eq!((&*coredns.name, coredns.options.policy, coredns.options.adopt), ("coredns", Policy::Sync, false));
     assert_eq!(coredns.zones, [OwnerName::parse("example.com").expect("a name")]);
-    assert_eq!(coredns.provider.word, "etcd");
+    assert_eq!(coredns.provider.kind, Provider::Etcd);
     let expected = serde_json::json!({"endpoints": ["http://127.0.0.1:2379"], "lease": 60, "prefix": "60"});
     assert_eq!((&coredns.provider.value, coredns.provider.line), (&expected, 5));
     assert_eq!((aws.options.policy, aws.options.adopt), (Policy::UpsertOnly, true));
-    assert_eq!((aws.zones.len(), aws.empty_levels, aws.provider.word), (2, Some(EmptyLevels::Omit), "route53"));
+    assert_eq!((aws.zones.len(), aws.empty_levels, aws.provider.kind), (2, Some(EmptyLevels::Omit), Provider::Route53));
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_changed_delegation_waits_for_the_next_start() {
         ))
     });
     assert_eq!(changed.keep_fixed(&running).iter().map(|fixed| fixed.path).collect::<Vec<_>>(), ["publish"]);
-    assert_eq!(changed.delegated_zones("p"), [OwnerName::parse("a.x.test").expect("a name")]);
+    assert_eq!(changed.publish.value.to[0].delegate, [OwnerName::parse("a.x.test").expect("a name")]);
 }
 
 #[test]

@@ -187,7 +187,7 @@ impl Controller {
         let options = WriterOptions {
             lease: kubernetes.lease_name.value.clone(),
             endpoint_groups: groups.clone(),
-            writes_per_second: settings.writes_per_second.value,
+            writes_per_second: settings.kubernetes.writes_per_second.value,
             // Other replicas trust a member's Ready condition for three probe periods, so refresh it after two.
             probe_refresh: kubernetes.period.value * 2,
             ..defaults
