@@ -37,7 +37,7 @@ pub(crate) fn join(main: String, linked: Option<&str>) -> Result<String, StoreEr
 }
 
 fn parse(text: &str) -> Option<Map<String, Value>> {
-    serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()
+    serde_json::from_str(text).ok()
 }
 
 fn write(fields: Map<String, Value>) -> String {

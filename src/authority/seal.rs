@@ -31,7 +31,7 @@ pub(crate) fn verify(file: &str) -> Result<&str, StoreError> {
 /// Reads the separate `file` in which a linked site keeps a version for each dynamic record. Returns those versions if
 /// the file is intact and belongs to these `records`, whose checksum it begins with.
 pub(crate) fn versions_of<'a>(records: &str, file: &'a str) -> Option<&'a str> {
-    let (line, versions) = verify(file.trim_start_matches('\u{feff}')).ok()?.split_once('\n')?;
+    let (line, versions) = verify(file).ok()?.split_once('\n')?;
     (line.trim() == checksum(records)).then_some(versions)
 }
 
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn versions_belong_to_their_records_whatever_the_line_breaks_are() {
-        let file = format!("\u{feff}{}", add(&format!("{}\n=1 0\n", checksum(TEXT))).replace('\n', "\r\n"));
+        let file = add(&format!("{}\n=1 0\n", checksum(TEXT))).replace('\n', "\r\n");
         assert_eq!([TEXT, ""].map(|records| versions_of(records, &file)), [Some("=1 0\r\n"), None]);
     }
 

@@ -503,8 +503,11 @@ impl Store {
             return Ok(text.to_owned());
         }
         let decode = |key: &str, text: &str| {
-            let text = BASE64.decode(text.as_bytes()).ok().and_then(|octets| String::from_utf8(octets).ok());
-            text.ok_or_else(|| StoreError::Damaged(format!("its {key} is not text")))
+            let octets =
+                BASE64.decode(text.as_bytes()).map_err(|_| StoreError::Damaged(format!("its {key} is not text")))?;
+            let text = mcdns_model::text::decode(&octets);
+            text.map(String::from)
+                .map_err(|error| StoreError::Damaged(format!("its {key} is not text: {error}; {}", error.help())))
         };
         let linked = data[LINKED_KEY].as_str().map(|text| decode(LINKED_KEY, text)).transpose()?;
         key_parts::join(decode(key, text)?, linked.as_deref()).map_err(|error| error.at(LINKED_KEY))

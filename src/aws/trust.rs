@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use aws_smithy_http_client::tls::{TlsContext, TrustStore};
 use aws_smithy_runtime_api::client::result::ConnectorError;
 use data_encoding::BASE64;
-use mcdns_model::{check::causes, text::transcode};
+use mcdns_model::{check::causes, text::decode};
 use rustls::{
     CertificateError, RootCertStore,
     pki_types::{CertificateDer, pem::PemObject as _},
@@ -47,7 +47,9 @@ impl Trust {
             SetupError(format!("{origin} names {}, which {why}; name a PEM file of CA certificates", path.display()))
         };
         let bytes = fs::read(path).map_err(|error| unusable(format!("cannot be read ({})", error.kind())))?;
-        let store = trust_store(&bytes).map_err(|why| unusable(why.to_owned()))?;
+        let pem =
+            decode(&bytes).map_err(|error| unusable(format!("cannot be read ({})", std::io::Error::from(error))))?;
+        let store = trust_store(&pem).map_err(|why| unusable(why.to_owned()))?;
         TlsContext::builder().with_trust_store(store).build().map_err(|error| SetupError(causes(&error)))
     }
 
@@ -70,14 +72,12 @@ impl Trust {
 }
 
 /// Parses a bundle, and skips its malformed certificates. The SDK would panic on those.
-fn trust_store(bytes: &[u8]) -> Result<TrustStore, &'static str> {
-    const NO_CERTIFICATE: &str = "has no valid certificate";
-    let pem = transcode(bytes).or(Err(NO_CERTIFICATE))?;
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
+fn trust_store(pem: &str) -> Result<TrustStore, &'static str> {
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let mut certificates = certificates.or(Err("has an incomplete or damaged PEM block"))?;
     certificates.retain(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
     if certificates.is_empty() {
-        return Err(NO_CERTIFICATE);
+        return Err("has no valid certificate");
     }
     let mut store = TrustStore::empty();
     for certificate in certificates {

@@ -2,10 +2,7 @@
 
 use std::io::{self, ErrorKind, Read};
 
-use crate::{
-    text::{DecodeError, decode, transcode},
-    units::ByteSize,
-};
+use crate::{text::decode, units::ByteSize};
 
 /// Size limit of a file with a password or a secret key, in bytes.
 pub const SECRET_LIMIT: u64 = 64 << 10;
@@ -14,17 +11,12 @@ pub const PEM_LIMIT: u64 = 4 << 20;
 
 /// Reads and [decodes](decode) at most `limit` bytes. Errors never quote the content.
 pub fn text(input: impl Read, limit: u64) -> io::Result<String> {
-    Ok(decode(&bytes(input, limit)?).map_err(invalid)?.into_owned())
+    Ok(decode(&bytes(input, limit)?)?.into_owned())
 }
 
-/// Reads a PEM file. Text between its blocks need not be valid UTF-8.
+/// Reads a PEM file.
 pub fn pem(input: impl Read) -> io::Result<Vec<u8>> {
-    Ok(transcode(&bytes(input, PEM_LIMIT)?).map_err(invalid)?.into_owned())
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
-fn invalid(error: DecodeError) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, format!("{error} in line {}; save it as UTF-8", error.line))
+    text(input, PEM_LIMIT).map(String::into_bytes)
 }
 
 fn bytes(input: impl Read, limit: u64) -> io::Result<Vec<u8>> {
@@ -48,6 +40,7 @@ mod tests {
     #[test]
     fn pem_is_decoded_unless_it_has_text_in_another_encoding() {
         assert_eq!(pem(&b"\xff\xfe-\0-\0"[..]).expect("PEM"), b"--");
-        assert_eq!(pem(&b"M\xfcller\n--"[..]).expect("PEM"), b"M\xfcller\n--");
+        let error = pem(&b"M\xfcller\n--"[..]).expect_err("Latin-1").to_string();
+        assert!(error.starts_with("line 1: ") && error.ends_with("save the file as UTF-8"), "{error}");
     }
 }

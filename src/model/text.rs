@@ -1,135 +1,137 @@
-//! Decodes text files in the encodings that editors and shells write.
+//! Decodes text files: UTF-8, or UTF-16 with a byte order mark.
 
-use std::{borrow::Cow, str::Utf8Error};
+use std::{borrow::Cow, io};
 
 use thiserror::Error;
 
-/// The byte order mark in UTF-8.
-const MARK: &[u8] = b"\xef\xbb\xbf";
-
 /// Why a file is not text.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("the text is not valid {encoding}")]
+#[error("{fault}")]
 pub struct DecodeError {
-    /// The encoding that the file was read in.
-    pub encoding: &'static str,
+    fault: Fault,
     /// Line of the first invalid character, from 1.
     pub line: u32,
 }
 
-/// Decodes UTF-8, UTF-16 or UTF-32, as [`transcode`] does.
-pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
-    let invalid = |bytes: &[u8], invalid: Utf8Error| error("UTF-8", &bytes[..invalid.valid_up_to()]);
-    match transcode(bytes)? {
-        Cow::Borrowed(bytes) => str::from_utf8(bytes).map(Cow::Borrowed).map_err(|error| invalid(bytes, error)),
-        Cow::Owned(bytes) => {
-            String::from_utf8(bytes).map(Cow::Owned).map_err(|error| invalid(error.as_bytes(), error.utf8_error()))
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+enum Fault {
+    #[error("the text is neither UTF-8 nor UTF-16 with a byte order mark")]
+    Encoding,
+    #[error("the lines end with CR alone")]
+    CarriageReturns,
+    #[error("the text has a second byte order mark")]
+    SecondMark,
+    #[error("the text ends with Ctrl-Z")]
+    ControlZ,
+}
+
+impl DecodeError {
+    fn after(valid: &str, fault: Fault) -> Self {
+        let line = valid.split('\n').count();
+        Self { fault, line: line.try_into().unwrap_or(u32::MAX) }
+    }
+
+    /// How to repair the file.
+    pub fn help(&self) -> &'static str {
+        match self.fault {
+            Fault::Encoding => "save the file as UTF-8",
+            Fault::CarriageReturns => "save the file as UTF-8 with LF or CRLF line ends",
+            Fault::SecondMark | Fault::ControlZ => "remove that invisible character, and save the file as UTF-8",
         }
     }
 }
 
-/// Converts UTF-16 and UTF-32 to UTF-8. Other octets pass unchecked, for formats that allow Latin-1.
-///
-/// Byte order marks at the start of a line (concatenated files have several) and a final Ctrl-Z are removed. In a text
-/// without any LF, each CR becomes an LF.
-pub fn transcode(bytes: &[u8]) -> Result<Cow<'_, [u8]>, DecodeError> {
-    // Without a byte order mark, a first character in ASCII shows the encoding (YAML 1.2, section 5.2).
-    let text = match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [1..=0x7f, 0, 0, 0, ..] => utf32(bytes, u32::from_le_bytes)?,
-        [0, 0, 0xfe, 0xff, ..] | [0, 0, 0, 1..=0x7f, ..] => utf32(bytes, u32::from_be_bytes)?,
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => utf16(bytes, u16::from_be_bytes)?,
-        _ => return Ok(normalise(bytes)),
-    };
-    Ok(Cow::Owned(normalise(text.as_bytes()).into_owned()))
-}
-
-fn normalise(text: &[u8]) -> Cow<'_, [u8]> {
-    let text = without_marks(text.strip_suffix(b"\x1a").unwrap_or(text));
-    if !text.contains(&b'\n') && text.contains(&b'\r') {
-        return text.iter().map(|&byte| if byte == b'\r' { b'\n' } else { byte }).collect();
+impl From<DecodeError> for io::Error {
+    fn from(error: DecodeError) -> Self {
+        Self::new(io::ErrorKind::InvalidData, format!("line {}: {error}; {}", error.line, error.help()))
     }
-    let lines = || text.split_inclusive(|byte| *byte == b'\n');
-    if text.contains(&MARK[0]) && lines().any(|line| line.starts_with(MARK)) {
-        return lines().flat_map(without_marks).copied().collect();
+}
+
+/// Decodes a file, without its byte order mark.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let malformed = if is_malformed { text.find(char::REPLACEMENT_CHARACTER) } else { None };
+    // UTF-32, and UTF-16 without a mark, can decode without an error, but then the text has NULs.
+    if let Some(index) = malformed.or_else(|| text.find('\0')) {
+        return Err(DecodeError::after(&text[..index], Fault::Encoding));
     }
-    text.into()
+    check_lines(&text)?;
+    Ok(text)
 }
 
-fn without_marks(mut line: &[u8]) -> &[u8] {
-    while let Some(rest) = line.strip_prefix(MARK) {
-        line = rest;
+/// Decodes a part of a file for a search. Invalid bytes become replacement characters.
+pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
+    encoding_rs::UTF_8.decode(bytes).0
+}
+
+/// Refuses invisible characters that a parser would take for data. For example, a comment in a file with CR line ends
+/// would hide the rest of the file.
+pub fn check_lines(text: &str) -> Result<(), DecodeError> {
+    let content = text.trim_end();
+    if !content.contains('\n') && content.contains('\r') {
+        return Err(DecodeError::after("", Fault::CarriageReturns));
     }
-    line
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
-    let (units, rest) = bytes.as_chunks();
-    collect("UTF-16", char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok), rest)
-}
-
-fn utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Result<String, DecodeError> {
-    let (units, rest) = bytes.as_chunks();
-    collect("UTF-32", units.iter().copied().map(unit).map(char::from_u32), rest)
-}
-
-/// Joins characters, of which `None` is an invalid one; `rest` holds the octets of an incomplete last one.
-fn collect(
-    encoding: &'static str,
-    characters: impl Iterator<Item = Option<char>>,
-    rest: &[u8],
-) -> Result<String, DecodeError> {
-    let mut text = String::with_capacity(characters.size_hint().1.unwrap_or_default());
-    for character in characters {
-        text.push(character.ok_or_else(|| error(encoding, text.as_bytes()))?);
+    let mut marks = text.match_indices('\u{feff}').map(|(index, _)| &text[..index]);
+    if let Some(before) = marks.find(|before| before.is_empty() || before.ends_with('\n')) {
+        return Err(DecodeError::after(before, Fault::SecondMark));
     }
-    if rest.is_empty() { Ok(text) } else { Err(error(encoding, text.as_bytes())) }
-}
-
-fn error(encoding: &'static str, valid: &[u8]) -> DecodeError {
-    let line = valid.split(|byte| *byte == b'\n').count();
-    DecodeError { encoding, line: line.try_into().unwrap_or(u32::MAX) }
+    if content.ends_with('\u{1a}') {
+        return Err(DecodeError::after(content, Fault::ControlZ));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn encodings(text: &str) -> [Vec<u8>; 5] {
-        [
-            text.into(),
-            text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-            text.chars().map(u32::from).flat_map(u32::to_le_bytes).collect(),
-            text.chars().map(u32::from).flat_map(u32::to_be_bytes).collect(),
-        ]
+    const TEXT: &str = "a: ü\r\nb: 😀\n";
+
+    fn utf16(text: &str) -> [Vec<u8>; 2] {
+        [u16::to_le_bytes, u16::to_be_bytes].map(|unit| text.encode_utf16().flat_map(unit).collect())
+    }
+
+    fn utf32(text: &str) -> [Vec<u8>; 2] {
+        [u32::to_le_bytes, u32::to_be_bytes].map(|unit| text.chars().map(u32::from).flat_map(unit).collect())
+    }
+
+    fn fault(bytes: &[u8]) -> Option<(Fault, u32)> {
+        decode(bytes).err().map(|error| (error.fault, error.line))
     }
 
     #[test]
-    fn every_encoding_gives_the_same_text() {
-        let plain = "a: ü\nb: 😀\n";
-        for text in [plain, "\u{feff}a: ü\nb: 😀\n", "\u{feff}a: ü\n\u{feff}b: 😀\n\u{1a}", "a: ü\rb: 😀\r"] {
-            for bytes in encodings(text) {
-                assert_eq!(decode(&bytes).as_deref(), Ok(plain), "{bytes:x?}");
+    fn utf_8_and_marked_utf_16_give_the_same_text() {
+        for text in [TEXT, "", "\u{fffd}", "secret\r"] {
+            let marked = format!("\u{feff}{text}");
+            let [little, big] = utf16(&marked);
+            for bytes in [text.as_bytes(), marked.as_bytes(), little.as_slice(), big.as_slice()] {
+                assert_eq!(decode(bytes).as_deref(), Ok(text), "{bytes:x?}");
             }
-        }
-        for bytes in encodings("").into_iter().chain(encodings("\u{feff}")) {
-            assert_eq!(decode(&bytes).as_deref(), Ok(""), "{bytes:x?}");
         }
         assert!(matches!(decode(b"\xef\xbb\xbfa\r\n"), Ok(Cow::Borrowed("a\r\n"))));
     }
 
     #[test]
-    fn an_error_names_the_encoding_and_the_line() {
-        let error = |bytes: &[u8]| decode(bytes).map(|_| ()).map_err(|error| (error.encoding, error.line));
-        assert_eq!(error(b"a\nb\ncaf\xe9"), Err(("UTF-8", 3)));
-        assert_eq!(error(b"\xff\xfea\0\n\0b"), Err(("UTF-16", 2)), "half a unit");
-        assert_eq!(error(b"\xff\xfe\0\xd8a\0"), Err(("UTF-16", 1)), "half a surrogate pair");
-        assert_eq!(error(b"a\0\0\0\0\0\x11\0"), Err(("UTF-32", 1)));
+    fn other_encodings_are_refused() {
+        let wide = [utf16("a: b\n"), utf32("a: b\n"), utf32("\u{feff}a: b\n"), utf32("\u{feff}")];
+        for bytes in wide.concat() {
+            assert_eq!(fault(&bytes), Some((Fault::Encoding, 1)), "{bytes:x?}");
+        }
+        assert_eq!(fault(b"a\nb\ncaf\xe9"), Some((Fault::Encoding, 3)), "Latin-1");
+        assert_eq!(fault(b"\xff\xfea\0\n\0b"), Some((Fault::Encoding, 2)), "half a unit");
+        assert_eq!(fault(b"\xff\xfe\0\xd8a\0"), Some((Fault::Encoding, 1)), "half a surrogate pair");
     }
 
     #[test]
-    fn transcoding_keeps_latin_1() {
-        assert_eq!(transcode(b"\xef\xbb\xbfcaf\xe9\n").as_deref(), Ok(&b"caf\xe9\n"[..]));
+    fn invisible_characters_that_would_change_the_data_are_refused() {
+        for (text, expected) in [
+            ("# a\rb\r", (Fault::CarriageReturns, 1)),
+            ("# a\rb\r\n", (Fault::CarriageReturns, 1)),
+            ("\u{feff}\u{feff}a\n", (Fault::SecondMark, 1)),
+            ("\u{feff}a\n\u{feff}b\n", (Fault::SecondMark, 2)),
+            ("a\nb\u{1a}", (Fault::ControlZ, 2)),
+        ] {
+            assert_eq!(fault(text.as_bytes()), Some(expected), "{text:?}");
+        }
     }
 }

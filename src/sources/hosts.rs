@@ -8,7 +8,6 @@
 //! after one second if the file is emptied. If it is missing or unreadable, the last known state stays, with a finding.
 
 use std::{
-    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     fs, io,
     net::IpAddr,
@@ -25,7 +24,7 @@ use mcdns_model::{
     HostAddressesFact, Object, ObjectKey, Observation, Origin, Resource, ResourceKind,
     check::{Diagnostic, LimitedFindings, Reason, shorten},
     collections::{SortedMap, StableSort as _},
-    text::transcode,
+    text::decode,
 };
 use tokio::sync::mpsc::Sender;
 
@@ -44,22 +43,13 @@ const POLL: Duration = Duration::from_secs(1);
 pub(crate) type Addresses = BTreeMap<String, (BTreeSet<IpAddr>, u32)>;
 
 /// Parses the text of a hosts file; `file` is its path for findings.
-pub(crate) fn parse_entries(text: &[u8], file: &Arc<str>) -> (Addresses, Vec<Diagnostic>) {
+pub(crate) fn parse_entries(text: &str, file: &Arc<str>) -> (Addresses, Vec<Diagnostic>) {
     let (mut names, mut findings) = (Addresses::new(), LimitedFindings::default());
-    let text = transcode(text).unwrap_or_else(|error| {
-        let finding = Diagnostic::new(Reason::InvalidHostsEntry, error.to_string()).at(file, error.line, 0);
-        findings.push(finding.help("save the file as UTF-8"));
-        Cow::default()
-    });
-    for (line, number) in text.split(|octet| *octet == b'\n').zip(1_u32..) {
-        let line = line.split(|octet| *octet == b'#').next().unwrap_or_default();
+    for (line, number) in text.lines().zip(1_u32..) {
+        let line = line.split('#').next().unwrap_or_default();
         let mut report = |message: String, column: usize, help: &str| {
             let column = u32::try_from(column + 1).unwrap_or(0);
             findings.push(Diagnostic::new(Reason::InvalidHostsEntry, message).at(file, number, column).help(help));
-        };
-        let Ok(line) = std::str::from_utf8(line) else {
-            report("the line is not UTF-8, and is left out".to_owned(), 0, "write names in ASCII");
-            continue;
         };
         let column_of = |field: &str| field.as_ptr() as usize - line.as_ptr() as usize;
         let mut fields = line.split_ascii_whitespace();
@@ -131,7 +121,7 @@ impl HostsFile {
     }
 
     /// Applies new file content. Returns the changes, or `None` if both objects and findings are unchanged.
-    fn apply(&mut self, text: &[u8]) -> Option<Vec<Observation>> {
+    fn apply(&mut self, text: &str) -> Option<Vec<Observation>> {
         let (names, findings) = parse_entries(text, &self.display_path);
         let mut before = std::mem::take(&mut self.objects);
         let mut observations = Vec::new();
@@ -310,9 +300,9 @@ impl HostsWatcher {
 }
 
 /// Reads the file. A decoding failure is an error, so that the file is not mistaken for empty.
-fn read(path: &Path) -> io::Result<Vec<u8>> {
+fn read(path: &Path) -> io::Result<String> {
     let octets = file::read_argument(path)?;
-    Ok(transcode(&octets).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?.into_owned())
+    Ok(decode(&octets)?.into_owned())
 }
 
 #[cfg(test)]
@@ -322,7 +312,7 @@ mod tests {
     use super::*;
 
     fn parsed(text: &[u8]) -> (Vec<String>, Vec<String>) {
-        let (names, findings) = parse_entries(text, &"hosts".into());
+        let (names, findings) = parse_entries(&decode(text).expect("text"), &"hosts".into());
         let name =
             |(name, (addresses, line)): (&String, &(BTreeSet<IpAddr>, u32))| format!("{line} {name} {addresses:?}");
         (names.iter().map(name).collect(), findings.iter().map(ToString::to_string).collect())
@@ -363,14 +353,25 @@ mod tests {
         fs::write(&cut, &wide[..wide.len() - 1]).expect("a file");
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a named pipe");
         let error = |path: &Path| HostsFile::new(path).load().expect_err("unreadable").to_string();
-        assert_eq!([error(&cut), error(&pipe)], ["the text is not valid UTF-16", "it is not a regular file"]);
+        assert!(error(&cut).ends_with("save the file as UTF-8"), "{}", error(&cut));
+        assert_eq!(error(&pipe), "it is not a regular file");
         assert!(HostsFile::new("/dev/null").load().is_ok());
+    }
+
+    #[test]
+    fn a_file_that_would_be_misread_is_unreadable() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for octets in [&b"192.0.2.1 \xff\n"[..], b"#\0\n\0", b"\xff\xfe\0\0", b"# comment\r192.0.2.1 a.example\r"] {
+            fs::write(&file, octets).expect("written");
+            let error = HostsFile::new(file.path()).load().expect_err("unreadable").to_string();
+            assert!(error.contains("save the file as UTF-8"), "{error}");
+        }
     }
 
     #[test]
     fn invalid_entries_are_skipped_and_reported_with_their_position() {
         let (names, findings) =
-            parsed(b"192.0.2.300 a.example\n192.0.2.1\n  192.0.2.1 ok.example under_score.example\n192.0.2.1 \xff\n");
+            parsed(b"192.0.2.300 a.example\n192.0.2.1\n  192.0.2.1 ok.example under_score.example\n");
         assert_eq!(names, ["3 ok.example {192.0.2.1}"]);
         assert_eq!(
             findings,
@@ -381,7 +382,6 @@ mod tests {
                 "hosts:3:24: error[syntax]: `under_score.example` is not a valid host name, and is left out: the label \
                  `under_score` may only have letters, digits and hyphens, with no hyphen at its ends\n  help: write \
                  letters, digits, hyphens and dots",
-                "hosts:4:1: error[syntax]: the line is not UTF-8, and is left out\n  help: write names in ASCII",
             ]
         );
     }

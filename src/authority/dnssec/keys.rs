@@ -233,7 +233,7 @@ impl Keys {
 
 /// Parses JSON that contains private keys. The error message therefore never quotes the text.
 pub(super) fn from_json<T: DeserializeOwned>(text: &str) -> Result<T, StoreError> {
-    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+    serde_json::from_str(text).map_err(|error| {
         StoreError::Damaged(format!("line {} column {}: this is not a key file of mcdns", error.line(), error.column()))
     })
 }

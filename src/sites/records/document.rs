@@ -98,7 +98,7 @@ impl FromStr for Versions {
     fn from_str(text: &str) -> Result<Self, usize> {
         let mut this = Self::default();
         let mut origin = 0;
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1_usize..);
+        let lines = text.lines().map(str::trim).zip(1_usize..);
         for (line, number) in lines.filter(|(line, _)| !line.is_empty()) {
             this.read_line(line, &mut origin).ok_or(number)?;
         }

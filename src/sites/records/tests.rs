@@ -400,7 +400,7 @@ fn an_invalid_record_gets_a_finding_and_affects_no_other() {
     world.assert_settles_at(&["a 60 TXT one"]);
     assert!(world.0[0].document.versions.progress.seen.is_empty(), "an ignored record does not count as seen");
     assert_eq!(world.0[0].shared.findings().len(), 5);
-    assert_eq!("\u{feff}+1 2\r\n\n3 4\n".parse::<Versions>(), Err(3));
+    assert_eq!("+1 2\r\n\n3 4\n".parse::<Versions>(), Err(3));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::{fs, io::Read, path::Path};
 use mcdns_model::{
     check::{Diagnostic, Reason},
     collections::StableSort as _,
-    text::transcode,
+    text::decode_lossy,
 };
 
 use super::{file, walk::format_of};
@@ -71,8 +71,10 @@ fn holds_objects(path: &Path, entries: &mut usize) -> bool {
     }
     let mut octets = Vec::new();
     let read = file::open(path, false).and_then(|file| file.take(SEARCHED_OCTETS).read_to_end(&mut octets));
-    let Some(text) = read.ok().and_then(|_| transcode(&octets).ok()) else { return false };
-    let text = String::from_utf8_lossy(&text);
+    if read.is_err() {
+        return false;
+    }
+    let text = decode_lossy(&octets);
     let is_supported = |after_key: &str| {
         let value = after_key.trim_start_matches(['"', '\'', ':', ' ']);
         let kind = value.split(|letter: char| !letter.is_ascii_alphanumeric()).next().unwrap_or_default();

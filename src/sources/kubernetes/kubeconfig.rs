@@ -4,7 +4,7 @@
 //! comma in it, and panics on a truncated UTF-16 file.
 
 use std::{
-    env, fs, io,
+    env, fs,
     path::{MAIN_SEPARATOR, Path, PathBuf},
 };
 
@@ -58,7 +58,7 @@ pub(super) fn read_merged(paths: &[PathBuf]) -> Result<Kubeconfig, KubeconfigErr
 fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let unreadable = |error| KubeconfigError::ReadConfig(error, path.to_owned());
     let bytes = fs::read(path).map_err(unreadable)?;
-    let text = text::decode(&bytes).map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
+    let text = text::decode(&bytes).map_err(|error| unreadable(error.into()))?;
     let mut kubeconfig = parse(&text)?;
     // Paths in a kubeconfig are relative to its directory.
     for file in referenced_files(&mut kubeconfig) {
@@ -156,21 +156,25 @@ mod tests {
         let pem = "-----BEGIN CERTIFICATE-----\nYWJj\n-----END CERTIFICATE-----";
         fs::write(directory.path().join("pki/ca.crt"), pem).unwrap();
         let file = directory.path().join("config");
-        for text in [TEXT.to_owned(), format!("\u{feff}{TEXT}")] {
-            for bytes in [text.clone().into_bytes(), utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes)] {
-                fs::write(&file, bytes).unwrap();
-                let kubeconfig = read(Some(&file)).unwrap();
-                let other = kubeconfig.auth_infos[1].auth_info.clone().unwrap();
-                assert_eq!((other.client_key, other.exec.unwrap().command), (inside("key.pem"), Some("aws".into())));
-                let config = config(&kubeconfig, None).unwrap();
-                assert_eq!((config.root_cert, &*config.default_namespace), (Some(vec![b"abc".to_vec()]), "shop"));
-                assert_eq!(config.proxy_url.unwrap().host(), Some("proxy.example"));
-                assert_eq!(config.tls_server_name.as_deref(), Some("b.example"));
-                assert_eq!(config.auth_info.token_file.as_deref(), Some("/run/token"));
-                let exec = config.auth_info.exec.unwrap();
-                assert_eq!(exec.command, inside("bin/login"));
-                assert_eq!(exec.cluster.unwrap().server.as_deref(), Some("https://a.example"));
-            }
+        let marked = format!("\u{feff}{TEXT}");
+        for bytes in [
+            TEXT.into(),
+            marked.clone().into_bytes(),
+            utf16(&marked, u16::to_le_bytes),
+            utf16(&marked, u16::to_be_bytes),
+        ] {
+            fs::write(&file, bytes).unwrap();
+            let kubeconfig = read(Some(&file)).unwrap();
+            let other = kubeconfig.auth_infos[1].auth_info.clone().unwrap();
+            assert_eq!((other.client_key, other.exec.unwrap().command), (inside("key.pem"), Some("aws".into())));
+            let config = config(&kubeconfig, None).unwrap();
+            assert_eq!((config.root_cert, &*config.default_namespace), (Some(vec![b"abc".to_vec()]), "shop"));
+            assert_eq!(config.proxy_url.unwrap().host(), Some("proxy.example"));
+            assert_eq!(config.tls_server_name.as_deref(), Some("b.example"));
+            assert_eq!(config.auth_info.token_file.as_deref(), Some("/run/token"));
+            let exec = config.auth_info.exec.unwrap();
+            assert_eq!(exec.command, inside("bin/login"));
+            assert_eq!(exec.cluster.unwrap().server.as_deref(), Some("https://a.example"));
         }
     }
 
@@ -180,6 +184,6 @@ mod tests {
         let bytes = utf16(&format!("\u{feff}{TEXT}"), u16::to_le_bytes);
         fs::write(&file, &bytes[..bytes.len() - 1]).unwrap();
         let error = read(Some(file.path())).unwrap_err().to_string();
-        assert!(error.contains("not valid UTF-16"), "{error}");
+        assert!(error.contains("UTF-16") && error.contains("save the file as UTF-8"), "{error}");
     }
 }

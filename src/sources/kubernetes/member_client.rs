@@ -116,7 +116,8 @@ pub(super) fn configure(
     let value = |key: &str| data.and_then(|data| data.get(key)).map(|ByteString(octets)| octets.as_slice());
     let text = |key: &str| {
         let decoded = value(key).map(text::decode).transpose();
-        let decoded = decoded.map_err(|error| format!("`{key}` in Secret {namespace}/{name}: {error}"))?;
+        let decoded =
+            decoded.map_err(|error| format!("`{key}` in Secret {namespace}/{name}: {error}; {}", error.help()))?;
         Ok::<_, String>(decoded.map(|text| text.trim().to_owned()))
     };
     let disabled_checks = tls::DisabledChecks::read(settings.disabled_tls_validations.as_deref().unwrap_or_default())?;
@@ -125,8 +126,8 @@ pub(super) fn configure(
     let (mut config, request) = if settings.inventory == Some(Inventory::ArgoCd) {
         argocd::connection(&text("server")?.unwrap_or_default(), value("config").unwrap_or_default())?
     } else if !has_own_keys && let Some(bytes) = kubeconfig {
-        let text =
-            text::decode(bytes).map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}"))?;
+        let text = text::decode(bytes)
+            .map_err(|error| format!("the kubeconfig in Secret {namespace}/{name}: {error}; {}", error.help()))?;
         parse_kubeconfig(&text).map_err(|why| format!("the kubeconfig in Secret {namespace}/{name} {why}"))?
     } else if has_own_keys || has_token_file(settings, token_files) {
         let mut config = Config::new(endpoint("spec.apiEndpoint", &settings.api_endpoint)?);

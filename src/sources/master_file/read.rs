@@ -14,7 +14,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, FindingCode},
     collections::{SortedMap, StableSort as _},
-    text::{DecodeError, transcode},
+    text::{DecodeError, check_lines, decode},
 };
 
 use super::{Reading, Signing, Versions, file_version};
@@ -46,7 +46,7 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
         Ok(text) => text,
         Err(error) => {
             let finding = Finding::new(FindingCode::ZoneSyntax, error.to_string()).at(&file, error.line, 0);
-            return refused(finding.help("save the file as UTF-8"), versions);
+            return refused(finding.help(error.help()), versions);
         }
     };
     let stated = apex.cloned().or_else(|| {
@@ -128,7 +128,8 @@ impl<'a> Includes<'a> {
             return Err(message);
         }
         let octets = file::read(path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
-        let text = text(&octets).map_err(|error| format!("{}:{}: {error}", path.display(), error.line))?;
+        let text =
+            text(&octets).map_err(|error| format!("{}:{}: {error}; {}", path.display(), error.line, error.help()))?;
         let file = self.names.entry(identity(path)).or_insert_with(|| path.display().to_string().into());
         Ok(master::Included { file: file.clone(), text: text.into_owned() })
     }
@@ -141,13 +142,21 @@ fn identity(path: &Path) -> PathBuf {
     dir.zip(path.file_name()).map_or_else(|| path.to_owned(), |(dir, name)| dir.join(name))
 }
 
-/// Decodes a master file. Octets that are not UTF-8 are escaped as `\DDD` (RFC 1035 section 5.1).
+/// Decodes a master file. As in BIND, a comment or a string may have any octet.
 fn text(octets: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
-    let octets = transcode(octets)?;
-    if let Cow::Borrowed(octets) = octets
-        && let Ok(text) = str::from_utf8(octets)
-    {
-        return Ok(text.into());
+    // These octets begin UTF-16 or UTF-32.
+    if matches!(octets, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..]) {
+        return decode(octets);
+    }
+    let text = escape_invalid(octets.strip_prefix(b"\xef\xbb\xbf").unwrap_or(octets));
+    check_lines(&text)?;
+    Ok(text)
+}
+
+/// Escapes the octets that are not UTF-8 as `\DDD` (RFC 1035 section 5.1).
+fn escape_invalid(octets: &[u8]) -> Cow<'_, str> {
+    if let Ok(text) = str::from_utf8(octets) {
+        return text.into();
     }
     let mut text = String::with_capacity(octets.len() + octets.len() / 8);
     for chunk in octets.utf8_chunks() {
@@ -161,7 +170,7 @@ fn text(octets: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
             let _ = write!(text, "\\{octet:03}");
         }
     }
-    Ok(text.into())
+    text.into()
 }
 
 #[cfg(test)]
@@ -200,7 +209,27 @@ mod tests {
         let (names, findings) = read_files(&dir, &[("example.com.zone", &main), ("more", &more)]);
         assert_eq!((names.join(" ").as_str(), findings.len()), ("example.com www.example.com", 0));
         let (names, findings) = read_files(&dir, &[("example.com.zone", &main[..main.len() - 1])]);
-        assert_eq!((names.len(), findings), (0, vec!["the text is not valid UTF-16".to_owned()]));
+        assert_eq!(
+            (names.len(), findings),
+            (0, vec!["the text is neither UTF-8 nor UTF-16 with a byte order mark".to_owned()])
+        );
+    }
+
+    #[test]
+    fn a_file_that_would_be_misread_is_refused() {
+        let files: [&[u8]; 7] = [
+            b";\0\n\0",
+            b"\0;\0\n",
+            b"\xff\xfe\0\0;\0\0\0",
+            b"\0\0\xfe\xff\0\0\0;",
+            b"; comment\rwww A 192.0.2.1\r",
+            b"a TXT b\n\xef\xbb\xbfwww A 192.0.2.1\n",
+            b"a TXT b\x1a",
+        ];
+        for octets in files {
+            assert!(text(octets).is_err(), "{}", octets.escape_ascii());
+        }
+        assert!(text(b"a TXT \"\0\x1a\" ; \0\r\xff\nb TXT c\n").is_ok());
     }
 
     #[test]

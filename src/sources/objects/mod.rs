@@ -52,7 +52,6 @@ pub use rbac::{Rights, enabled_sources, source_names};
 pub(crate) use unknown::is_typo;
 
 use std::{
-    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -60,7 +59,7 @@ use std::{
 use mcdns_model::{
     ClusterName, LabelOperator, LabelRequirement, LabelSelector, Object, ObjectKey, Scope,
     check::{Diagnostic, Reason},
-    text::{DecodeError, decode, transcode},
+    text::{DecodeError, decode},
 };
 use serde_json::value::RawValue;
 use thiserror::Error;
@@ -103,8 +102,7 @@ impl From<SyntaxError> for FileError {
 
 impl From<DecodeError> for FileError {
     fn from(error: DecodeError) -> Self {
-        let error = SyntaxError { line: error.line, column: 0, message: error.to_string() };
-        Self { error, help: "save the file as UTF-8" }
+        Self { error: SyntaxError { line: error.line, column: 0, message: error.to_string() }, help: error.help() }
     }
 }
 
@@ -162,27 +160,19 @@ pub(crate) fn read_file(
     discovery: &[DiscoveryResource],
     annotation_prefix: Option<&str>,
 ) -> Result<FileContent, FileError> {
-    let (text, undecodable) = match decode(octets) {
-        Ok(text) => (text, None),
-        Err(error) => (Cow::Owned(String::from_utf8_lossy(&transcode(octets)?).into_owned()), Some(error)),
-    };
+    let text = decode(octets)?;
     let Some(first) = text.trim_start().chars().next() else { return Ok(FileContent::Blank) };
-    if let Some(items) = json::plain_list(&text).filter(|_| undecodable.is_none()) {
+    if let Some(items) = json::plain_list(&text) {
         return Ok(read_documents(&items, 1, Lines::new(&text, &[]), context, discovery, annotation_prefix));
     }
     let json = (format == Format::Json || first == '{').then(|| json::documents(&text));
     let converted = match json {
-        Some(Ok(documents)) if undecodable.is_none() => {
+        Some(Ok(documents)) => {
             return Ok(read_documents(&documents, 0, Lines::new(&text, &[]), context, discovery, annotation_prefix));
         }
         Some(Err(error)) if format == Format::Json && matches!(first, '{' | '[') => Err(error.into()),
         _ => yaml::convert(&text),
     };
-    // Invalid UTF-8 is tolerated in YAML comments, but not in the data.
-    let is_corrupted = || converted.as_ref().map_or(true, |yaml| yaml.json.contains(char::REPLACEMENT_CHARACTER));
-    if let Some(error) = undecodable.filter(|_| is_corrupted()) {
-        return Err(error.into());
-    }
     let converted = converted.map_err(|refusal| FileError {
         help: advice::advice(&text, &refusal.error).unwrap_or(refusal.help),
         ..refusal
@@ -200,7 +190,7 @@ pub(crate) fn read_file(
 /// Returns the objects of a file as untyped JSON; `None` on a syntax error. A file that does not contain `word` is not
 /// parsed, and yields no objects.
 pub(crate) fn raw_objects(octets: &[u8], word: &str) -> Option<Vec<serde_json::Value>> {
-    let text = String::from_utf8_lossy(&transcode(octets).ok()?).into_owned();
+    let text = decode(octets).ok()?.into_owned();
     if !text.contains(word) {
         return Some(Vec::new());
     }

@@ -547,7 +547,14 @@ fn syntax_errors_have_line_and_column() {
     let file: Arc<str> = "f".into();
     let context = Context { file: &file, scope: &Scope::Host, selector: &managed_selector() };
     let not_utf8 = parse(b"a: b\nc: \xff\xfe", Format::Yaml, &context).expect_err("bad text");
-    assert_eq!((not_utf8.line, not_utf8.column, &*not_utf8.message), (2, 0, "the text is not valid UTF-8"));
+    assert_eq!(
+        (not_utf8.line, not_utf8.column, &*not_utf8.message),
+        (2, 0, "the text is neither UTF-8 nor UTF-16 with a byte order mark")
+    );
+    for text in [&b"# caf\xe9\na: b\n"[..], b"a: b\n---\n\xef\xbb\xbfa: b\n", b"\xff\xfe\0\0"] {
+        let refusal = read_file(text, Format::Yaml, &context, &[], None).err().expect("bad text");
+        assert!(refusal.help.ends_with("save the file as UTF-8"), "{}", text.escape_ascii());
+    }
     assert!(parse(b"\xef\xbb\xbfa: b\n", Format::Yaml, &context).is_ok(), "a byte order mark is accepted");
 }
 
@@ -664,13 +671,12 @@ fn large_yaml_files_are_read() {
 fn input_that_kubectl_accepts_is_read_with_either_extension() {
     let json = r#"{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}}"#;
     let yaml = "apiVersion: v1\nkind: Node\nmetadata:\n  name: a\n";
-    let texts: [Vec<u8>; 7] = [
+    let texts: [Vec<u8>; 6] = [
         yaml.into(),
         format!("{json}\n{{\"kind\": \"List\", \"items\": []}}").into(),
         format!("# comment\n{json}").into(),
-        format!("# first\n---\n\u{feff}{yaml}--- # last\n").into(),
+        format!("\u{feff}# first\n---\n{yaml}--- # last\n").into(),
         format!("{yaml}  labels: {{a: b, &key 1: c, a: b}}\n").into(),
-        [b"# caf\xe9\n", yaml.as_bytes()].concat(),
         format!("\u{feff}{yaml}").replace('\n', "\r\n").encode_utf16().flat_map(u16::to_be_bytes).collect(),
     ];
     let (file, scope) = ("f".into(), member_scope("c1"));
