@@ -117,7 +117,7 @@ pub fn mnemonic(rcode: ResponseCode) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use mcdns_engine::{Engine, Options};
+    use mcdns_engine::{Engine, Options, Setup};
     use mcdns_model::{HostAddressesFact, ObjectKey, Observation, Resource};
     use mcdns_sources::directory::{self, Directory};
 
@@ -127,7 +127,10 @@ mod tests {
 
     impl Federation {
         fn new(options: Options, incomplete: bool) -> Self {
-            Self(Engine::new(options), mcdns_catalog::Catalog::new(Arc::default(), incomplete))
+            Self(
+                Engine::new(Setup { options, ..Setup::default() }),
+                mcdns_catalog::Catalog::new(Arc::default(), incomplete),
+            )
         }
 
         fn observe(&mut self, observations: &[Observation]) {

@@ -1,6 +1,6 @@
 use mcdns_answer::{assembly, master};
 use mcdns_dns::Serial;
-use mcdns_engine::{Options, StaticZone, ZoneOptions};
+use mcdns_engine::{Options, Setup, StaticZone, ZoneOptions};
 use mcdns_model::{Object, ObjectKey, Observation, zone_serial::PublishedSerial};
 use mcdns_state::HistoryLimits;
 
@@ -29,7 +29,10 @@ struct Server {
 
 impl Server {
     fn new(options: Options) -> Self {
-        Self { engine: Engine::new(options), catalog: Catalog::new(Arc::default(), false) }
+        Self {
+            engine: Engine::new(Setup { options, ..Setup::default() }),
+            catalog: Catalog::new(Arc::default(), false),
+        }
     }
 
     fn open(state: &std::path::Path) -> Self {
@@ -92,7 +95,7 @@ fn after_a_change_that_failed_the_next_difference_has_both() {
     // So it stands in the state directory.
     server.catalog.state.take().unwrap().shutdown().expect("written");
     let mut again = Server::open(&state);
-    again.engine = Engine::new(options(4, &more));
+    again.engine = Engine::new(Setup { options: options(4, &more), ..Setup::default() });
     again.observe(&[]);
     assert_eq!(differences(&again, 1, 4), [told, last]);
 }
@@ -145,7 +148,11 @@ fn a_serial_never_falls_when_updates_are_turned_on_and_off() {
     ] {
         let mut server = Server::open(&folder.path().join("state"));
         let dynamic = has_updates.then(|| (apex.clone(), Arc::default()));
-        server.engine = Engine::new(options(file, &[record])).with_dynamic_records(dynamic.into_iter().collect());
+        server.engine = Engine::new(Setup {
+            options: options(file, &[record]),
+            dynamic_records: dynamic.into_iter().collect(),
+            ..Setup::default()
+        });
         server.observe(&[]);
         let serial = server.engine.default_view().snapshot().zone(&apex).expect("a zone").soa().serial.0;
         assert_eq!((serial, server.catalog.serial_findings(&server.engine).len()), (expected, findings), "{file}");
@@ -233,7 +240,10 @@ fn a_lagging_replica_takes_a_new_serial_only_with_the_new_records() {
 fn the_same_change_at_two_names_during_a_restart_raises_the_serial_and_ends_the_history() {
     let folder = tempfile::tempdir().expect("a folder");
     let start = |options: &Options| {
-        let mut server = Server { engine: Engine::new(options.clone()), ..Server::open(&folder.path().join("state")) };
+        let mut server = Server {
+            engine: Engine::new(Setup { options: options.clone(), ..Setup::default() }),
+            ..Server::open(&folder.path().join("state"))
+        };
         server.add_domain();
         server
     };

@@ -1,7 +1,7 @@
 //! A replicated zone with an internal and a public view.
 
 use mcdns_dns::RecordType;
-use mcdns_engine::{NameServer, Options, ZoneOptions};
+use mcdns_engine::{NameServer, Options, Setup, ZoneOptions};
 use mcdns_model::{
     DomainFact, Object, ObjectKey, Observation, Resource, ResourceKind, view::View, zone_serial::PublishedSerial,
 };
@@ -40,8 +40,10 @@ impl Replica {
             View { name: "internal".into(), clients: list(internal_clients), addresses: list("private") },
             View { name: "public".into(), clients: None, addresses: list("public") },
         ];
-        let mut this =
-            Self { engine: Engine::new(options(1)).with_views(&views), catalog: Catalog::new(Arc::default(), true) };
+        let mut this = Self {
+            engine: Engine::new(Setup { options: options(1), views: views.into(), ..Setup::default() }),
+            catalog: Catalog::new(Arc::default(), true),
+        };
         let key = ObjectKey::host(ResourceKind::Domain, "kube-federation-system", "d");
         let fact = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
         let object = Some(Arc::new(Object::new(Resource::Domain(fact.into()))));

@@ -51,9 +51,10 @@ impl Settings {
     /// Returns a copy of these settings in which those that affect DNS answers come from `text`, an installation's
     /// settings file. Environment variables still override them, and master files are dropped. Returns `None` if the
     /// text is not YAML.
+    ///
+    /// Do not open publishers from the copy, because the files that they need exist only in the Pods.
     pub fn with_installed(&self, text: &str) -> Option<Self> {
         let installed = Self::installed(text, "settings.yaml", self.source.environment.iter().cloned()).ok()?;
-        let installed_provider_zones = Some(installed.provider_zones());
         let Self {
             grace,
             advertise,
@@ -67,6 +68,8 @@ impl Settings {
             dns_endpoint_groups,
             views,
             discovery_ttl,
+            member_selector,
+            publish,
             ..
         } = installed;
         for zone in &mut zones {
@@ -85,7 +88,8 @@ impl Settings {
             dns_endpoint_groups,
             views,
             discovery_ttl,
-            installed_provider_zones,
+            member_selector,
+            publish,
             ..self.clone()
         })
     }

@@ -64,7 +64,7 @@ use field::{Field, Location};
 use layers::{LAME_DUCK_VARIABLE, Layers, Row, flag};
 use mcdns_answer::clients::ClientOptions;
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_engine::{DEFAULT_TTL, EmptyLevels, StatusEntries, TrafficOptions};
+use mcdns_engine::{DEFAULT_TTL, EmptyLevels, Options, Setup, StatusEntries, TrafficOptions};
 use mcdns_model::{
     LabelSelector, bounded,
     check::{Finding, FindingCode},
@@ -205,9 +205,6 @@ pub struct Settings {
     annotation_prefix: Setting<Option<String>>,
     discovery_ttl: Setting<Ttl>,
     token_files: Setting<Vec<TokenFile>>,
-    /// The installation's `provider_zones`. [`Settings::with_installed`] stores them here, because it does not copy the
-    /// `publish` section that they are computed from.
-    installed_provider_zones: Option<BTreeSet<OwnerName>>,
     rows: Vec<Row>,
     source: Source,
     secret_sections: secret_files::SecretSections,
@@ -411,6 +408,24 @@ impl Settings {
         }
     }
 
+    /// What the engine of a server or a command starts with. The caller builds `options`, because they include the
+    /// records of master files.
+    pub fn engine_setup(&self, options: Options) -> Setup {
+        Setup {
+            options,
+            discovery: self.discovery_options(),
+            discovery_ttl: self.discovery_ttl.value,
+            traffic: self.traffic_options(),
+            views: self.views().to_vec(),
+            member_selector: self.member_selector.value.clone(),
+            signed_zones: self.signing.keys().cloned().collect_btree(),
+            provider_zones: self.provider_zones(),
+            geolocated_zones: self.geolocated_zones(),
+            route53_zones: self.route53_zones(),
+            dynamic_records: BTreeMap::new(),
+        }
+    }
+
     /// The engine's options for traffic management.
     pub fn traffic_options(&self) -> TrafficOptions {
         let limits = ProbeLimits {
@@ -554,7 +569,6 @@ impl Settings {
             signing: zones.signing,
             signing_disabled: zones.signing_disabled,
             publish: publish::read(layers, &document.publish),
-            installed_provider_zones: None,
             webhook: webhook::read(layers, &document.webhook, &mut keys.warnings),
             member_selector: selector::read_members(layers, &document.member_selector),
             empty_levels: layers.value(&document.empty_levels, EmptyLevels::Climb),

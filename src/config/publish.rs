@@ -76,9 +76,6 @@ impl Settings {
     /// The zones for which clients query a provider instead of mcdns. That is assumed if every view of the zone is
     /// published, mcdns does not sign it, and no publisher delegates it to mcdns.
     pub fn provider_zones(&self) -> BTreeSet<OwnerName> {
-        if let Some(zones) = &self.installed_provider_zones {
-            return zones.clone();
-        }
         let entries = || self.publish.value.to.iter().filter(|entry| entry.provider.kind != Provider::Memory);
         let is_provider_zone = |zone: &&OwnerName| {
             let own = || entries().filter(|entry| entry.zones.contains(zone));
@@ -94,7 +91,7 @@ impl Settings {
     }
 
     /// The zones that only Route 53 publishes. It locates clients itself, for client rules and proximity.
-    pub fn geolocated_zones(&self) -> BTreeSet<OwnerName> {
+    pub(super) fn geolocated_zones(&self) -> BTreeSet<OwnerName> {
         let entries = &self.publish.value.to;
         let is_geolocated = |zone: &&OwnerName| {
             let mut own = entries.iter().filter(|entry| entry.zones.contains(zone));
@@ -104,7 +101,7 @@ impl Settings {
     }
 
     /// The zones that a publisher writes to Route 53, each with the view of that publisher.
-    pub fn route53_zones(&self) -> Vec<(OwnerName, Option<String>)> {
+    pub(super) fn route53_zones(&self) -> Vec<(OwnerName, Option<String>)> {
         let mut zones = Vec::new();
         for entry in &self.publish.value.to {
             if entry.provider.kind == Provider::Route53 && !entry.is_dry_run {

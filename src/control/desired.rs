@@ -434,7 +434,7 @@ fn cluster_dns(entry: ClusterEntry) -> ClusterDns {
 mod tests {
     use std::sync::Arc;
 
-    use mcdns_engine::Options;
+    use mcdns_engine::Setup;
     use mcdns_model::{IngressRecordFact, Observation};
 
     use super::*;
@@ -460,7 +460,7 @@ mod tests {
             };
             names.iter().map(one).collect::<Vec<_>>()
         };
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         let owners = |engine: &Engine| {
             let endpoint = endpoint_of(&engine.default_view(), &key("web0")).expect("a DNSEndpoint");
             endpoint.metadata.owner_references.len()
@@ -479,7 +479,7 @@ mod tests {
         let accepted = |objects: &RecordObjects| objects.record["status"]["conditions"][0].clone();
         let new = with_refusal(None, &key, "WrongObject", "spec.hosts: must be a list");
         assert_eq!((accepted(&new)["status"].as_str(), new.endpoints.len()), (Some("False"), 0));
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         let record = Arc::new(Object::new(Resource::IngressRecord(IngressRecordFact::default())));
         engine.load(&[Observation { key: key.object_key().expect("a record object"), object: Some(record) }], None);
         let known = objects_of(&engine, None, &key, &["multiclusterdns.kubefed.io".to_owned()], Vec::new());

@@ -55,7 +55,7 @@ pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
 pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{
-    DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, SoaOptions, StaticZone, StatusEntries,
+    DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
     ZoneOptions,
 };
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};

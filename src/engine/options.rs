@@ -1,14 +1,52 @@
-//! The settings for names and zones.
+//! The settings of an engine, and those for names and zones.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
 
 use mcdns_dns::{OwnerName, Rrset, Serial, Soa, Ttl};
-use mcdns_model::discovery::SYSTEM_NAMESPACE;
+use mcdns_model::{
+    LabelSelector,
+    discovery::{DiscoveryOptions, SYSTEM_NAMESPACE},
+    view::View,
+};
+
+use crate::{layer::DynamicRecords, traffic::TrafficOptions};
 
 pub use mcdns_model::endpoint::DEFAULT_TTL;
 
 /// The default TTL of SOA records, NS records and name-server addresses, in seconds.
 pub const INFRASTRUCTURE_TTL: Ttl = 3600;
+
+/// What an [`Engine`](crate::Engine) starts with. Only `options` and the dynamic records can change later.
+#[derive(Debug, Clone)]
+pub struct Setup {
+    /// The settings that a reload can change.
+    pub options: Options,
+    /// The sources of discovered names.
+    pub discovery: DiscoveryOptions,
+    /// The TTL of the discovered names for which no annotation or policy sets one.
+    pub discovery_ttl: Ttl,
+    /// The settings of traffic management.
+    pub traffic: TrafficOptions,
+    /// `serve.views`.
+    pub views: Vec<View>,
+    /// `memberSelector`. The sources apply it, and findings name it.
+    pub member_selector: LabelSelector,
+    /// The zones whose RRsets must leave room for signatures.
+    pub signed_zones: BTreeSet<OwnerName>,
+    /// The zones whose clients query a provider, so that their default name server needs no address.
+    pub provider_zones: BTreeSet<OwnerName>,
+    /// The zones whose provider locates clients itself, so that mcdns may need no geolocation database.
+    pub geolocated_zones: BTreeSet<OwnerName>,
+    /// The zones that go to Route 53, each with the view that its publisher reads. There, the clients of each location
+    /// count for the health of a name.
+    pub route53_zones: Vec<(OwnerName, Option<String>)>,
+    /// The zones that accept dynamic updates, with their records.
+    pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
+}
 
 /// The settings that decide how workloads become names and answers.
 #[derive(Debug, Clone)]
@@ -95,6 +133,24 @@ pub struct StaticZone {
     pub soa: Soa,
     /// RRsets by owner name, without the SOA.
     pub names: BTreeMap<OwnerName, Vec<Rrset>>,
+}
+
+impl Default for Setup {
+    fn default() -> Self {
+        Self {
+            options: Options::default(),
+            discovery: DiscoveryOptions::default(),
+            discovery_ttl: DEFAULT_TTL,
+            traffic: TrafficOptions::default(),
+            views: Vec::new(),
+            member_selector: LabelSelector::default(),
+            signed_zones: BTreeSet::new(),
+            provider_zones: BTreeSet::new(),
+            geolocated_zones: BTreeSet::new(),
+            route53_zones: Vec::new(),
+            dynamic_records: BTreeMap::new(),
+        }
+    }
 }
 
 impl Default for Options {

@@ -594,13 +594,13 @@ impl Publishing {
 mod tests {
     use std::sync::Mutex;
 
-    use mcdns_engine::Options;
+    use mcdns_engine::Setup;
 
     use super::*;
 
     #[test]
     fn many_names_are_read_under_one_lock() {
-        let (locked, engine) = (Arc::new(Mutex::new(0)), Engine::new(Options::default()));
+        let (locked, engine) = (Arc::new(Mutex::new(0)), Engine::new(Setup::default()));
         let count = locked.clone();
         let with: WithEngine = Arc::new(move |read| {
             *count.lock().expect("not poisoned") += 1;

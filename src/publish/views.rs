@@ -59,7 +59,7 @@ impl FromIterator<(String, String)> for PublisherViews {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_engine::Options;
+    use mcdns_engine::Setup;
     use mcdns_model::view::View;
 
     use super::*;
@@ -67,7 +67,7 @@ mod tests {
     #[test]
     fn no_publisher_reads_the_union_of_views() {
         let view = View { name: "public".into(), clients: None, addresses: None };
-        let engine = Engine::new(Options::default()).with_views(&[view]);
+        let engine = Engine::new(Setup { views: vec![view], ..Setup::default() });
         let views = PublisherViews::from_iter([("a".into(), "public".into()), ("b".into(), "other".into())]);
         assert_eq!(["a", "b", "c"].map(|publisher| views.engine(&engine, publisher).is_some()), [true, false, false]);
     }

@@ -104,12 +104,6 @@ impl Runtime {
         inbox.handle.policy.get_or_init(|| reload.policy().clone());
         inbox.handle.accepted_warnings.send_replace(settings.accepted_warnings().to_vec());
         subscribers.push(Box::new(LimitationReporter::new(inbox.handle.clone())));
-        setup.views = settings.views().to_vec();
-        setup.provider_zones = settings.provider_zones();
-        setup.geolocated_zones = settings.geolocated_zones();
-        setup.route53_zones = settings.route53_zones();
-        setup.member_selector = settings.member_selector.value.clone();
-        setup.discovery_ttl = Some(settings.discovery_ttl());
         setup.events.push(settings_event(&reload));
         setup.events.extend(setup.state.as_ref().map(|(directory, _)| damage_event(directory)));
         let clock = ClockReading::now();

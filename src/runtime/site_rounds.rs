@@ -153,7 +153,8 @@ mod tests {
     fn work_beyond_the_limit_is_counted_and_has_a_finding_until_it_is_done() {
         let options = SiteOptions { name: "ohio".into(), ..SiteOptions::default() };
         let links = SiteEvent::Links([("ohio".into(), Link::default())].into());
-        let (mut sites, mut engine) = (Sites::from_events(options, None, vec![links]), Engine::new(Options::default()));
+        let (mut sites, mut engine) =
+            (Sites::from_events(options, None, vec![links]), Engine::new(mcdns_engine::Setup::default()));
         load_sites(&mut sites, &mut engine, Vec::new(), NOW);
         let mut state = CommandState { sites: &mut sites, engine: &mut engine };
         let add_work = |sites: &mut Sites| sites.handle(SiteEvent::Operations(Event::Publications(Vec::new())));
@@ -191,7 +192,10 @@ mod tests {
         let mut local: Vec<_> = (0..10).map(superseded).collect();
         let domain = Resource::Domain(DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() }.into());
         local.push(Observation::new(ObjectKey::host(ResourceKind::Domain, "fed", "galactic"), domain));
-        let mut engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() });
+        let mut engine = Engine::new(mcdns_engine::Setup {
+            options: Options { system_namespace: "fed".into(), ..Options::default() },
+            ..mcdns_engine::Setup::default()
+        });
         engine.load(&local, Some(NOW));
         let mut sites = Sites::default();
         load_sites(&mut sites, &mut engine, local, NOW);

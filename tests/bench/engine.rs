@@ -3,7 +3,7 @@
 use anyhow::Context;
 use mcdns_answer::Entry;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::Observation;
 
 /// The engine as `mcdns run` uses it, without any I/O.
@@ -13,7 +13,7 @@ pub(crate) struct Computation(Engine);
 impl Computation {
     /// Returns an empty computation.
     pub(crate) fn new() -> Self {
-        Self(Engine::new(Options::default()))
+        Self(Engine::new(Setup::default()))
     }
 
     /// Applies observations, and returns true if any answer changed. Afterwards, the snapshot is ready to be served.

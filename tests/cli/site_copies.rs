@@ -1,7 +1,7 @@
 //! The objects that `unlink` recreates from a report, and the DNSEndpoints of records at other sites.
 
 use mcdns_control::copies::manifest;
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Options, Setup};
 use mcdns_model::{
     Resource,
     site::config::{Content, SiteCopy, Stamp},
@@ -94,7 +94,7 @@ fn a_dnsendpoint_with_the_name_for_a_remote_record_is_served_unless_it_has_the_l
     for name in ["mcdns.servicednsrecord.shop.web", "mcdns.ingressdnsrecord.shop.web"] {
         for (labels, is_served) in [(json!({}), true), (json!({"mcdns.io/remote-record": "true"}), false)] {
             let entry = json!({"dnsName": "a.example.com", "recordType": "A", "targets": ["192.0.2.1"]});
-            let mut engine = Engine::new(Options::default());
+            let mut engine = Engine::new(Setup::default());
             for object in [
                 json!({"kind": "Domain", "metadata": {"namespace": system, "name": "d"}, "domain": "example.com"}),
                 json!({"kind": "DNSEndpoint", "metadata": {"namespace": system, "name": name, "labels": labels},

@@ -98,8 +98,8 @@ impl Hosts {
         source.add_sites(reader, &mut first);
         let (mut components, changes, leadership) =
             (Components::default(), ReportChanges::default(), Arc::new(Fixed(leads)));
-        (components.setup.options, components.setup.site) =
-            (Some(mcdns_engine::Options::default()), settings.site_options());
+        components.setup.has_federation = true;
+        components.setup.site = settings.site_options();
         components.add_source((source, first));
         let writer =
             ReportWriter::start(host.client(), &settings, runtime.clone(), leadership.clone(), changes.clone());

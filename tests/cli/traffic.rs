@@ -5,7 +5,7 @@
 use std::{fs, path::PathBuf, sync::Arc};
 
 use mcdns_answer::clients::ClientMap;
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::traffic::{AddressVerdict, ProbeResult, Vote};
 use mcdns_sources::directory::{self, Directory};
 use serde_json::{Value, json};
@@ -274,7 +274,7 @@ fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
         .iter_mut()
         .filter_map(|one| one.object.as_mut())
         .for_each(|one| Arc::make_mut(one).origin = None);
-    let mut engine = Engine::new(Options::default());
+    let mut engine = Engine::new(Setup::default());
     engine.load(&batch.observations, None);
     let probe = engine.traffic().probe_results().next().unwrap().0.clone();
     let votes = vec![Vote { vantage_point: "tokyo".into(), healthy: false }];

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, Options};
+use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, HostAddressesFact, IngressRecordFact,
@@ -69,7 +69,7 @@ struct Process {
 
 impl Process {
     fn start(store: &Store) -> Self {
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         engine.load(&federation(), None);
         let manager: ManagerId = "prod".parse().expect("a manager");
         let (leads, leadership) = watch::channel(true);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, Options};
+use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, HostAddressesFact, ObjectKey, Observation, Resource,
     ResourceKind, Scope as ObjectScope, Timestamp,
@@ -50,7 +50,7 @@ fn member_key(cluster: &str, kind: ResourceKind, name: &str) -> ObjectKey {
 impl Clusters {
     fn new() -> Self {
         let options = DiscoveryOptions { sources: [SourceKind::Annotations].into(), ..DiscoveryOptions::default() };
-        let engine = Engine::new(Options::default()).with_discovery(options);
+        let engine = Engine::new(Setup { discovery: options, ..Setup::default() });
         let mut clusters = Self { engine: Arc::new(Mutex::new(engine)), changed: BTreeSet::new() };
         let domain = Resource::Domain(Box::new(DomainFact { domain: APEX.to_owned(), ..DomainFact::default() }));
         clusters.observe(&[Observation::new(ObjectKey::host(ResourceKind::Domain, SYSTEM, "fed"), domain)]);

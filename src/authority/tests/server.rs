@@ -158,8 +158,12 @@ impl Server {
             (RuntimeHandle::new(), oneshot::channel(), mpsc::channel());
         let handle = runtime.clone();
         let run = async move {
-            let setup =
-                Setup { options: Some(options()), state: open_state(&settings).expect("state"), ..Setup::default() };
+            let setup = Setup {
+                engine: settings.engine_setup(options()),
+                has_federation: true,
+                state: open_state(&settings).expect("state"),
+                ..Setup::default()
+            };
             let mut components = Components { setup, ..Components::default() };
             let (_, tasks) =
                 Authority::add_to(&settings, None, &tokio::sync::watch::channel([].into()).1, &handle, &mut components)

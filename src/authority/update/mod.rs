@@ -103,7 +103,7 @@ impl DynamicZone {
                 result => drop(this.store.note(result.and_then(Result::err))),
             }
         }
-        setup.dynamic_records.insert(this.store.apex.clone(), this.records().unwrap_or_default());
+        setup.engine.dynamic_records.insert(this.store.apex.clone(), this.records().unwrap_or_default());
         let mut event = this.event();
         if this.store.may_link() {
             let (document, _) = lock(&this.served).clone().unwrap_or_default();

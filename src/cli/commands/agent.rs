@@ -13,8 +13,8 @@ pub(super) fn run(settings: &Settings, output: Output) -> Result<Outcome> {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?.block_on(async {
         let mut builder = Builder::without_sockets(settings)?;
         let setup = &mut builder.components.setup;
-        setup.options = Some(engine_options(settings).0);
-        setup.discovery = settings.discovery_options();
+        setup.engine = settings.engine_setup(engine_options(settings).0);
+        setup.has_federation = true;
         setup.deletion_guard = deletion_guard(settings);
         let recovered = setup.state.iter().flat_map(|(_, recovered)| recovered.objects.iter().cloned()).collect();
         host::add(&mut builder, settings, recovered).await?;

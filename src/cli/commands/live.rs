@@ -19,12 +19,13 @@ use kube::Client;
 use mcdns_api::KubeFedCluster;
 use mcdns_control::{holds, join::Failure};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, SharedHolds, WrittenConditions};
+use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, Setup, SharedHolds, WrittenConditions};
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
     Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
     check::{Diagnostic, Finding, FindingCode, OneLine, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
+    discovery::DiscoveryOptions,
     report::SiteReport,
     traffic::Drain,
 };
@@ -117,14 +118,9 @@ impl HostObjects {
     }
 
     fn engine_with(&self, options: Options, settings: &Settings) -> (Engine, Sites) {
-        let mut engine = Engine::new(options)
-            .with_views(settings.views())
-            .with_traffic_options(settings.traffic_options())
-            .with_provider_zones(settings.provider_zones())
-            .with_route53_zones(settings.route53_zones())
-            .with_member_selector(settings.member_selector.value.clone())
-            .with_discovery_ttl(settings.discovery_ttl())
-            .with_signed_zones(settings.signing.keys().cloned());
+        // This command reads no members, so it takes discovered names from the report.
+        let mut engine =
+            Engine::new(Setup { discovery: DiscoveryOptions::default(), ..settings.engine_setup(options) });
         engine.load(&self.observations, Some(now()));
         if let Some(report) = &self.report {
             engine.substitute_all(Arc::clone(report));
@@ -614,7 +610,7 @@ mod tests {
         let read = list_resources(&host.client(), &system, None).await.expect("a readable host");
         let [note] = &read.diagnostics[..] else { panic!("{:?}", read.diagnostics) };
         assert!(note.severity == Severity::Info && note.message.contains("list Drain objects"), "{note:?}");
-        let mut engine = Engine::new(options);
+        let mut engine = Engine::new(Setup { options, ..Setup::default() });
         engine.load(&read.observations, None);
         let report = engine.inspect().report_policy(&NamespacedName::new("a", "web")).expect("a policy");
         let view = &report.status.records[0].view;

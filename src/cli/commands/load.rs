@@ -54,16 +54,7 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<F
     let batch = directory.load().context("the federation directory cannot be opened")?;
     let mut diagnostics = batch.findings;
     let (options, mut findings) = engine_options(settings);
-    let mut engine = Engine::new(options)
-        .with_views(settings.views())
-        .with_traffic_options(settings.traffic_options())
-        .with_provider_zones(settings.provider_zones())
-        .with_geolocated_zones(settings.geolocated_zones())
-        .with_route53_zones(settings.route53_zones())
-        .with_member_selector(settings.member_selector.value.clone())
-        .with_discovery_ttl(settings.discovery_ttl())
-        .with_signed_zones(settings.signing.keys().cloned())
-        .with_discovery(settings.discovery_options());
+    let mut engine = Engine::new(settings.engine_setup(options));
     let mut observations = batch.observations;
     progress.set_message("computing names");
     if let Some(hosts) = hosts_file(settings, Some(path)) {

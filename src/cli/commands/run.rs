@@ -173,9 +173,8 @@ async fn add_sources(
 /// Gives the engine its options, which include the static records.
 pub(super) fn add_options(builder: &mut Builder, records: (StaticRecords, SourceEvent), settings: &Settings) {
     let components = &mut builder.components;
-    components.setup.options = Some(records.0.options());
-    components.setup.traffic = settings.traffic_options();
-    components.setup.discovery = settings.discovery_options();
+    components.setup.engine = settings.engine_setup(records.0.options());
+    components.setup.has_federation = true;
     components.setup.deletion_guard = deletion_guard(settings);
     components.add_source(records);
 }

@@ -37,6 +37,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
         bail!("no file contains a zone that can be served");
     }
     builder.admin.has_federation = false;
+    builder.components.setup.engine.views = settings.views().to_vec();
     builder.components.add_source((files, first));
     builder.components.subscribers.push(Box::new(ChangeLog::new(move |findings| output.findings(findings))));
     single_thread_runtime()?.block_on(async {

@@ -111,3 +111,18 @@ fn a_provider_answers_for_a_zone_unless_a_view_or_a_delegation_leads_to_mcdns() 
         }
     }
 }
+
+#[test]
+fn a_command_without_a_settings_file_sets_up_its_engine_like_the_installation() {
+    let text = "version: 1
+memberSelector: {matchLabels: {team: shop}}
+publish: {manager: m, to: [{name: aws, zones: [a.test], route53: {}}]}";
+    let server = accepted(text).engine_setup(Options::default());
+    let installed = accepted("version: 1").with_installed(text).expect("settings");
+    let command = installed.engine_setup(Options::default());
+    let apex = OwnerName::parse("a.test").expect("a name");
+    assert_eq!(command.route53_zones, [(apex.clone(), None)]);
+    assert_eq!(command.geolocated_zones, [apex].into());
+    assert_eq!(command.member_selector.requirements[0].key.to_string(), "team");
+    assert_eq!(format!("{command:?}"), format!("{server:?}"));
+}

@@ -113,7 +113,7 @@ fn decode(data: &[u8]) -> io::Result<SharedHolds> {
 mod tests {
     use std::sync::Arc;
 
-    use mcdns_engine::{Engine, Options};
+    use mcdns_engine::{Engine, Setup};
     use mcdns_model::{IngressRecordFact, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp};
 
     use super::*;
@@ -132,7 +132,7 @@ mod tests {
             Observation { key, object: Some(Arc::new(object)) }
         };
         let records: Vec<_> = (0..count).map(record).collect();
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         engine.load(&records, None);
         engine.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
         engine.inspect().shared_holds()

@@ -15,7 +15,7 @@ use mcdns_control::{
     traffic::{self, TrafficObject, TrafficStatus},
     writer,
 };
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Options, Setup};
 use mcdns_model::{
     ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
     RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
@@ -92,8 +92,11 @@ impl Host {
             clients: None,
             addresses: Some(vec![text.parse().expect("an address")]),
         };
-        let engine = Engine::new(Options { system_namespace: "fed".into(), ..Options::default() })
-            .with_views(&addresses.iter().map(view).collect::<Vec<_>>());
+        let engine = Engine::new(Setup {
+            options: Options { system_namespace: "fed".into(), ..Options::default() },
+            views: addresses.iter().map(view).collect(),
+            ..Setup::default()
+        });
         let state =
             LeaderState { engine, findings: Vec::new(), limitations: Vec::new(), now: Timestamp(1_800_000_000_123) };
         let (server, leader) = (api_server(), Arc::new(Leader(Mutex::new(state))));

@@ -78,6 +78,10 @@ struct Derived {
 }
 
 impl Discovery {
+    pub(crate) fn new(options: DiscoveryOptions) -> Self {
+        Self { options, ..Self::default() }
+    }
+
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
         self.deadlines.first().map(|(at, _)| *at)
     }

@@ -4,10 +4,7 @@
 //! An *observation* says that one object was created, changed or deleted. Replicas and operators identify a hold by its
 //! checksum.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
@@ -81,13 +78,6 @@ impl Engine {
         self.facts.request_cordon(cluster, cordoned);
         let what = if cordoned { "cordon" } else { "uncordon" };
         Update { asked: Some(format!("{what} of {cluster} at the admin port")), ..self.update_clusters(now) }
-    }
-
-    /// Restores what [`crate::Facts::asked_cordons`] returned before a restart. Call it after the saved objects are
-    /// observed.
-    pub fn restore_cordons(&mut self, asked: BTreeMap<ClusterName, bool>, now: Option<Timestamp>) -> Update {
-        self.facts.preset_cordons(asked);
-        self.update_clusters(now)
     }
 
     /// Applies the results of probes, and ignores those that no record uses. `held_down` has the probes that fail only

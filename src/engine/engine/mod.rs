@@ -19,8 +19,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::{RecordId, discovery::DiscoveryOptions, holders::NameMemory, view::View};
+use mcdns_model::{RecordId, holders::NameMemory, view::View};
 
 use self::check_inputs::CheckIndex;
 pub use self::memory::Memory;
@@ -28,10 +27,10 @@ use crate::{
     facts::Facts,
     guard::{Guard, GuardReader},
     inspect::Inspector,
-    layer::{DynamicRecords, Layers},
-    options::Options,
+    layer::Layers,
+    options::Setup,
     output::ServedView,
-    traffic::{Traffic, TrafficOptions},
+    traffic::Traffic,
 };
 
 /// Computes names and answers from observations.
@@ -47,20 +46,16 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Creates an engine without observations. Call the `with_` methods before it observes or remembers anything.
-    pub fn new(options: Options) -> Self {
-        Self::from_parts(Facts::new(options), Traffic::default())
+    /// Creates an engine without observations.
+    pub fn new(setup: Setup) -> Self {
+        let facts = Facts::new(&setup);
+        let traffic = Traffic::new(setup.traffic, &setup.views);
+        let views = setup.views.into_iter().map(Arc::new).collect();
+        Self::from_parts(facts, traffic, Layers::new(views, setup.signed_zones, setup.dynamic_records))
     }
 
-    fn from_parts(facts: Facts, traffic: Traffic) -> Self {
-        Self {
-            guard: Guard::default(),
-            facts,
-            traffic,
-            layers: Layers::default(),
-            started: false,
-            checks: CheckIndex::default(),
-        }
+    fn from_parts(facts: Facts, traffic: Traffic, layers: Layers) -> Self {
+        Self { guard: Guard::default(), facts, traffic, layers, started: false, checks: CheckIndex::default() }
     }
 
     /// Copies the inputs that `records` need, or all. Nothing is computed until the copy is given an input.
@@ -69,84 +64,12 @@ impl Engine {
         let records =
             if self.layers.has_own_targets() || self.layers.has_contested_endpoints() { None } else { records };
         let traffic = self.traffic.copy_for_simulation(&self.facts);
-        let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic);
+        let layers = Layers::new(self.views().to_vec(), BTreeSet::new(), BTreeMap::new());
+        let mut copy = Self::from_parts(self.facts.copy_for_simulation(records), traffic, layers);
         copy.guard = self.guard.copy_for_simulation();
-        copy.layers.set_views(self.views().to_vec());
         copy.layers.restore_replacements(&self.layers.save_replacements());
         copy.layers.copy_names(&self.layers);
         copy
-    }
-
-    /// Enables discovery.
-    #[must_use]
-    pub fn with_discovery(mut self, options: DiscoveryOptions) -> Self {
-        self.facts.enable_discovery(options);
-        self
-    }
-
-    /// Sets the TTL of the discovered names for which no annotation or policy sets one.
-    #[must_use]
-    pub fn with_discovery_ttl(mut self, ttl: Ttl) -> Self {
-        self.facts.set_discovery_ttl(ttl);
-        self
-    }
-
-    /// Sets the options of traffic management.
-    #[must_use]
-    pub fn with_traffic_options(mut self, options: TrafficOptions) -> Self {
-        self.traffic.set_options(options);
-        self
-    }
-
-    /// Sets `serve.views`.
-    #[must_use]
-    pub fn with_views(mut self, views: &[View]) -> Self {
-        self.traffic.set_views(views);
-        self.layers.set_views(views.iter().cloned().map(Arc::new).collect());
-        self
-    }
-
-    /// Names the zones whose RRsets must leave room for signatures.
-    #[must_use]
-    pub fn with_signed_zones(mut self, zones: impl IntoIterator<Item = OwnerName>) -> Self {
-        self.layers.add_signed_zones(zones);
-        self
-    }
-
-    /// Sets `memberSelector`, which findings name.
-    #[must_use]
-    pub fn with_member_selector(mut self, selector: mcdns_model::LabelSelector) -> Self {
-        self.facts.set_member_selector(selector);
-        self
-    }
-
-    /// Names the zones whose clients query a provider, so that their default name server needs no address.
-    #[must_use]
-    pub fn with_provider_zones(mut self, zones: BTreeSet<OwnerName>) -> Self {
-        self.facts.set_provider_zones(zones);
-        self
-    }
-
-    /// Names the zones whose provider locates clients itself, so that mcdns may need no geolocation database.
-    #[must_use]
-    pub fn with_geolocated_zones(mut self, zones: BTreeSet<OwnerName>) -> Self {
-        self.facts.set_geolocated_zones(zones);
-        self
-    }
-
-    /// Names the zones that go to Route 53, each with the view that its publisher reads. There, the clients of each
-    /// location count for the health of a name.
-    #[must_use]
-    pub fn with_route53_zones(mut self, zones: Vec<(OwnerName, Option<String>)>) -> Self {
-        self.facts.set_route53_zones(zones);
-        self
-    }
-
-    /// Sets which zones accept dynamic updates, with their records.
-    #[must_use]
-    pub fn with_dynamic_records(mut self, zones: BTreeMap<OwnerName, Arc<DynamicRecords>>) -> Self {
-        self.layers.preset_dynamic_records(zones);
-        self
     }
 
     /// Returns the deletion guard.

@@ -11,7 +11,6 @@ use mcdns_model::{
     ClusterFact, ClusterName, DomainFact, DomainRules, Locality, ObjectKey, Observation, RecordId, Resource,
     ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
-    discovery::DiscoveryOptions,
 };
 
 use super::{ClusterCheck, Facts};
@@ -22,10 +21,6 @@ use crate::{
 };
 
 impl Facts {
-    pub(crate) fn enable_discovery(&mut self, options: DiscoveryOptions) {
-        self.discovery.options = options;
-    }
-
     pub(crate) fn replace_options(&mut self, options: Options) {
         self.options = options;
         self.discovery.review_deadlines();

@@ -40,7 +40,7 @@ pub use self::{
 use self::{cleared::ClearedStatuses, clusters::Clusters};
 use crate::{
     adapters::Discovery,
-    options::{DEFAULT_TTL, Options},
+    options::{DEFAULT_TTL, Options, Setup},
     store::{Model, Touched},
 };
 
@@ -72,16 +72,16 @@ pub struct Facts {
 }
 
 impl Facts {
-    pub(crate) fn new(options: Options) -> Self {
+    pub(crate) fn new(setup: &Setup) -> Self {
         Self {
-            options,
-            provider_zones: BTreeSet::new(),
-            geolocated_zones: BTreeSet::new(),
-            route53_zones: Vec::new(),
-            member_selector: LabelSelector::default(),
-            discovery_ttl: DEFAULT_TTL,
+            options: setup.options.clone(),
+            provider_zones: setup.provider_zones.clone(),
+            geolocated_zones: setup.geolocated_zones.clone(),
+            route53_zones: setup.route53_zones.clone(),
+            member_selector: setup.member_selector.clone(),
+            discovery_ttl: setup.discovery_ttl,
             model: Model::default(),
-            discovery: Discovery::default(),
+            discovery: Discovery::new(setup.discovery.clone()),
             clusters: Clusters::default(),
             cleared: ClearedStatuses::new(),
             has_default_imports: false,
@@ -109,32 +109,21 @@ impl Facts {
             ordered_cordons: self.clusters.ordered_cordons.clone(),
             ..Clusters::default()
         };
-        let route53_zones = self.route53_zones.clone();
-        Self { model, clusters, route53_zones, discovery_ttl: self.discovery_ttl, ..Self::new(self.options.clone()) }
-    }
-
-    pub(crate) fn set_member_selector(&mut self, selector: LabelSelector) {
-        self.member_selector = selector;
+        let setup = Setup {
+            options: self.options.clone(),
+            route53_zones: self.route53_zones.clone(),
+            discovery_ttl: self.discovery_ttl,
+            ..Setup::default()
+        };
+        Self { model, clusters, ..Self::new(&setup) }
     }
 
     pub(crate) fn member_selector(&self) -> &LabelSelector {
         &self.member_selector
     }
 
-    pub(crate) fn set_provider_zones(&mut self, zones: BTreeSet<OwnerName>) {
-        self.provider_zones = zones;
-    }
-
     pub(crate) fn is_provider_zone(&self, apex: &OwnerName) -> bool {
         self.provider_zones.contains(apex)
-    }
-
-    pub(crate) fn set_geolocated_zones(&mut self, zones: BTreeSet<OwnerName>) {
-        self.geolocated_zones = zones;
-    }
-
-    pub(crate) fn set_route53_zones(&mut self, zones: Vec<(OwnerName, Option<String>)>) {
-        self.route53_zones = zones;
     }
 
     /// Whether a zone goes to Route 53 from this view. `None` stands for any view.
@@ -145,10 +134,6 @@ impl Facts {
 
     pub(crate) fn is_geolocated_zone(&self, apex: &OwnerName) -> bool {
         self.geolocated_zones.contains(apex)
-    }
-
-    pub(crate) fn set_discovery_ttl(&mut self, ttl: Ttl) {
-        self.discovery_ttl = ttl;
     }
 
     /// Returns the TTL of a record for which neither its objects nor a policy set one.

@@ -404,11 +404,11 @@ mod tests {
     use mcdns_model::{InventoryReport, Observation, Resource};
 
     use super::*;
-    use crate::{Options, layer::Layers};
+    use crate::{Setup, layer::Layers};
 
     #[test]
     fn a_step_that_leaves_a_hold_unchanged_does_not_copy_its_keys() {
-        let (mut guard, mut facts) = (Guard::default(), Facts::new(Options::default()));
+        let (mut guard, mut facts) = (Guard::default(), Facts::new(&Setup::default()));
         let mut step = |batch: Vec<Observation>| {
             let mut accepted =
                 guard.filter(&batch, &InventoryReport::default(), &facts, Layers::default().previous_names());

@@ -60,7 +60,11 @@ pub(crate) struct Layers {
 }
 
 impl Layers {
-    pub(crate) fn set_views(&mut self, definitions: Vec<Arc<View>>) {
+    pub(crate) fn new(
+        definitions: Vec<Arc<View>>,
+        signed_zones: BTreeSet<OwnerName>,
+        dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
+    ) -> Self {
         let has_public_view = definitions.iter().any(|view| super::mixed_addresses::has_only_public_addresses(view));
         let layer = |(index, view): (usize, &Arc<View>)| {
             let scope = LayerScope {
@@ -71,16 +75,10 @@ impl Layers {
             };
             Layer { scope, ..Layer::default() }
         };
-        self.views = definitions.iter().enumerate().map(layer).collect();
-        self.definitions = definitions;
-    }
-
-    pub(crate) fn add_signed_zones(&mut self, zones: impl IntoIterator<Item = OwnerName>) {
-        self.signed_zones.extend(zones);
-    }
-
-    pub(crate) fn preset_dynamic_records(&mut self, zones: BTreeMap<OwnerName, Arc<DynamicRecords>>) {
-        self.dynamic.zones = zones;
+        let views = definitions.iter().enumerate().map(layer).collect();
+        let mut layers = Self { views, definitions, signed_zones, ..Self::default() };
+        layers.dynamic.zones = dynamic_records;
+        layers
     }
 
     pub(crate) fn views(&self) -> &[Arc<View>] {

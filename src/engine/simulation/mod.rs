@@ -160,10 +160,6 @@ impl Simulator {
     }
 
     /// Completes a drain. It replaces any drain of the same name.
-    pub fn simulate_drain(mut self, name: &Arc<str>, drain: &Drain) -> Simulation {
-        self.complete_drain(name, drain, &mut |_| {})
-    }
-
     fn complete_drain(&mut self, name: &Arc<str>, drain: &Drain, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
         self.remove_drain(name);
         inspect(&self.0);

@@ -194,10 +194,15 @@ fn a_replica_can_be_asked_to_take_an_annotated_cluster_back_and_knows_it_after_a
     assert_eq!(federation.served(), everything);
     let asked = federation.engine.facts().asked_cordons().clone();
     let mut later = Federation::of(BOTH).service_record(ServiceRecordFact::default());
-    later.load(vec![annotated]);
+    later.load(vec![annotated.clone()]);
     assert_ne!(later.served(), everything);
-    later.engine.restore_cordons(asked, None);
-    assert_eq!(later.served(), everything);
+    let mut restarted = Federation::default();
+    restarted.engine.preset_cordons(asked);
+    let mut saved = base_objects(BOTH);
+    saved.retain(|object| object.key != annotated.key);
+    saved.extend([annotated, service_record("test", "nginx", ServiceRecordFact::default())]);
+    restarted.engine.apply(&saved, &InventoryReport::default(), None);
+    assert_eq!(restarted.served(), everything);
 }
 
 #[test]

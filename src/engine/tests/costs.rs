@@ -1,6 +1,6 @@
 //! A change recomputes and rewrites only the records that it concerns.
 
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ClusterFact, ConditionStatus, RecordKind, Resource, ResourceKind, Scope, ServiceRecordFact, Unreadable,
     discovery::{ServiceFact, ServiceType, SliceFact, SourceKind, targets},
@@ -60,7 +60,7 @@ fn a_node_concerns_records_only_if_it_changes_the_locality() {
 
 #[test]
 fn only_the_last_late_member_recomputes_the_records_of_others() {
-    let engine = Engine::new(Options::default()).with_discovery(generators::options(&[SourceKind::Labels]));
+    let engine = Engine::new(Setup { discovery: generators::options(&[SourceKind::Labels]), ..Setup::default() });
     let (mut federation, names) = (Federation { engine, now: None }, ["c1", "c2", "c3", "c4"]);
     federation.load(vec![domain("galactic", "example.com")]);
     federation.load(names.map(|name| cluster_at(name, "us/us1", ConditionStatus::True)).into());

@@ -1,6 +1,6 @@
 //! An edit of a Domain that denies a served name is an error for an hour.
 
-use mcdns_engine::{Engine, HolderRole, Options};
+use mcdns_engine::{Engine, HolderRole, Setup};
 use mcdns_model::{
     DomainFact, Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
     check::{Diagnostic, Reason, Severity},
@@ -34,7 +34,7 @@ fn objects() -> Vec<Observation> {
 
 fn starting(views: &[&str]) -> Federation {
     let views: Vec<_> = views.iter().map(|&name| View { name: name.into(), clients: None, addresses: None }).collect();
-    let mut server = Federation { engine: Engine::new(Options::default()).with_views(&views), now: Some(START) };
+    let mut server = Federation { engine: Engine::new(Setup { views, ..Setup::default() }), now: Some(START) };
     server.load(objects());
     server
 }

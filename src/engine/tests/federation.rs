@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_dns::{OwnerName, Rrset, Serial, Soa, display_rdata, parse_rdata_text};
-use mcdns_engine::{EndpointRrset, Engine, Options, RecordCondition, StaticZone, Update, ZoneOptions};
+use mcdns_engine::{EndpointRrset, Engine, Options, RecordCondition, Setup, StaticZone, Update, ZoneOptions};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, Endpoint, EndpointEntry, EndpointFamily,
     EndpointsFact, ForeignRrset, HostAddressesFact, IngressRecordFact, LoadBalancerItem, NamespacedName, NodeFact,
@@ -29,7 +29,7 @@ impl Default for Federation {
 
 impl Federation {
     pub(crate) fn with(options: Options) -> Self {
-        Self { engine: Engine::new(options), now: None }
+        Self { engine: Engine::new(Setup { options, ..Setup::default() }), now: None }
     }
 
     /// A federation with the Domain `galactic` for example.com, an address for a9.lb.test, and the clusters in `text`:

@@ -3,7 +3,7 @@
 mod returns;
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, HolderRole, Options, Remote, Scenario, SharedHolds, Simulator};
+use mcdns_engine::{Engine, HolderRole, Remote, Scenario, Setup, SharedHolds, Simulator};
 use mcdns_model::{
     IngressRecordFact, ObjectKey, Observation, Resource, ResourceKind, ServiceRecordFact,
     discovery::{AnnotatedService, Annotations, Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
@@ -75,7 +75,7 @@ fn withdraw(kind: Kind, team: u8) -> Vec<Observation> {
 fn unstarted(views: &[&str]) -> Federation {
     let views: Vec<_> = views.iter().map(|&name| View { name: name.into(), clients: None, addresses: None }).collect();
     let discovery = generators::options(&[SourceKind::Labels, SourceKind::Annotations]);
-    Federation { engine: Engine::new(Options::default()).with_discovery(discovery).with_views(&views), now: None }
+    Federation { engine: Engine::new(Setup { discovery, views, ..Setup::default() }), now: None }
 }
 
 fn with_base(objects: Vec<Observation>) -> Vec<Observation> {

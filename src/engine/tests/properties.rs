@@ -9,7 +9,7 @@ use std::{
 
 use mcdns_answer::{Snapshot, Zone};
 use mcdns_dns::{RecordType, Rrset, Serial, Soa, display_rdata};
-use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Simulator};
+use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Setup, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointFamily, EndpointsFact, HostAddressesFact,
     IngressRecordFact, NodeFact, Object, ObjectKey, Observation, PlacementFact, Resource, ResourceKind, Scope,
@@ -306,7 +306,8 @@ fn generated_objects_give_names_in_every_source() {
         objects.retain(|one| {
             one.object.is_some() && !matches!(one.key.kind, ResourceKind::ServiceRecord | ResourceKind::IngressRecord)
         });
-        let mut engine = Engine::new(Options::default()).with_discovery(generators::options(sources)).with_views(views);
+        let mut engine =
+            Engine::new(Setup { discovery: generators::options(sources), views: views.to_vec(), ..Setup::default() });
         engine.load(&objects, None);
         engine
     };
@@ -368,7 +369,7 @@ fn only_a_server_that_has_seen_the_address_of_a_service_reports_its_loss() {
         Observation::new(key, Resource::Service(fact.into()))
     };
     for had_address in [false, true] {
-        let mut engine = Engine::new(Options::default()).with_discovery(generators::options(&SOURCES));
+        let mut engine = Engine::new(Setup { discovery: generators::options(&SOURCES), ..Setup::default() });
         engine.load(&generators::base(), None);
         if had_address {
             engine.load(&[service(ServiceType::LoadBalancer, &["10.0.0.6"])], None);
@@ -387,7 +388,8 @@ fn compare_with_full_rebuilds(
     start: Vec<Observation>,
     steps: impl IntoIterator<Item = (Vec<Observation>, i64)>,
 ) -> Result<(), TestCaseError> {
-    let engine = || Engine::new(Options::default()).with_discovery(generators::options(sources)).with_views(views);
+    let engine =
+        || Engine::new(Setup { discovery: generators::options(sources), views: views.to_vec(), ..Setup::default() });
     let mut incremental = engine();
     incremental.set_deletion_guard(generators::no_guard());
     let mut known = BTreeMap::new();
@@ -443,8 +445,9 @@ proptest! {
         steps in vec((vec(draw(), 0..3), vec((cluster_name(), prop::bool::weighted(0.2)), 0..4), 0..100_i64), 1..8),
         has_views: bool,
     ) {
-        let engine = Engine::new(Options::default()).with_discovery(generators::options(&SOURCES));
-        let (mut engine, mut time) = (engine.with_views(&views()[..2 * usize::from(has_views)]), Timestamp(100_000));
+        let views = views()[..2 * usize::from(has_views)].to_vec();
+        let mut engine = Engine::new(Setup { discovery: generators::options(&SOURCES), views, ..Setup::default() });
+        let mut time = Timestamp(100_000);
         engine.load(&generators::base(), Some(time));
         for (draws, unknown, seconds) in [(start, Vec::new(), 0)].into_iter().chain(steps) {
             time = time.plus_seconds(seconds);
@@ -480,7 +483,7 @@ proptest! {
         batches in proptest::collection::vec(proptest::collection::vec(observation(), 1..4), 1..25),
         seed in any::<u64>(),
     ) {
-        let mut incremental = Engine::new(Options::default());
+        let mut incremental = Engine::new(Setup::default());
         let mut last: BTreeMap<ObjectKey, Observation> = BTreeMap::new();
         let now = Some(Timestamp(100_000));
         for batch in &batches {
@@ -496,7 +499,7 @@ proptest! {
             (seed, observation.key.to_string(), observation.key.kind).hash(&mut hasher);
             hasher.finish()
         });
-        let mut full = Engine::new(Options::default());
+        let mut full = Engine::new(Setup::default());
         full.remember(incremental.memory());
         prop_assert_eq!(full.load(&known, now).refused, []);
         prop_assert_eq!(results(&incremental), results(&full));
@@ -507,7 +510,7 @@ proptest! {
         steps in proptest::collection::vec((proptest::collection::vec(observation(), 1..6), dynamic_records()), 1..12),
     ) {
         let (apex, now) = ("example.com".parse().expect("a name"), Some(Timestamp(100_000)));
-        let (mut incremental, mut plain) = (Engine::new(Options::default()), Engine::new(Options::default()));
+        let (mut incremental, mut plain) = (Engine::new(Setup::default()), Engine::new(Setup::default()));
         let start = base_objects("");
         for (batch, records) in [(start, None)].iter().chain(&steps) {
             plain.load(batch, now);
@@ -530,7 +533,7 @@ proptest! {
         cluster in cluster_name(),
         region in label(),
     ) {
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         engine.load(&observations, Some(Timestamp(100_000)));
         for scenario in [
             Scenario::Fail { clusters: vec![cluster.to_owned()], regions: Vec::new() },
@@ -551,7 +554,7 @@ proptest! {
         region in "[a-zA-Z0-9_-]{0,70}",
         zone in "[a-zA-Z0-9-]{0,70}",
     ) {
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         let spec = ServiceRecordFact {
             domain_ref: "galactic".into(),
             dns_prefix: prefix,

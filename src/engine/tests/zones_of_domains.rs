@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa, display_rdata};
-use mcdns_engine::{NameServer, Options, SoaOptions, StaticZone, ZoneOptions};
+use mcdns_engine::{Engine, NameServer, Options, Setup, SoaOptions, StaticZone, ZoneOptions};
 use mcdns_model::{
     DomainFact, EndpointFamily, ForeignRrset, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
 };
@@ -139,8 +139,8 @@ fn the_help_for_a_server_without_an_address_depends_on_whose_zone_it_is_in() {
 #[test]
 fn only_the_default_server_of_a_zone_that_a_provider_answers_for_needs_no_address() {
     let published = ["a.test", "x.a.test", "b.test", "x.c.test"].map(|apex| apex.parse().expect("a name"));
-    let mut federation = Federation::with(Options::default());
-    federation.engine = federation.engine.with_provider_zones(published.into());
+    let mut federation =
+        Federation { engine: Engine::new(Setup { provider_zones: published.into(), ..Setup::default() }), now: None };
     let plain = [("a", "a.test"), ("xa", "x.a.test"), ("c", "c.test"), ("xc", "x.c.test")];
     federation.load(plain.map(|(name, apex)| domain(name, apex)).to_vec());
     federation.load(vec![domain_with_server("b", "b.test", "ns1.b.test")]);

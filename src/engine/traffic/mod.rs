@@ -206,12 +206,9 @@ impl TrafficLayer {
 }
 
 impl Traffic {
-    pub(crate) fn set_options(&mut self, options: TrafficOptions) {
-        self.options = options;
-    }
-
-    pub(crate) fn set_views(&mut self, views: &[View]) {
-        self.views = views.iter().map(|view| (view.name.clone(), TrafficLayer::default())).collect();
+    pub(crate) fn new(options: TrafficOptions, views: &[View]) -> Self {
+        let views = views.iter().map(|view| (view.name.clone(), TrafficLayer::default())).collect();
+        Self { options, views, ..Self::default() }
     }
 
     pub(crate) fn has_views(&self) -> bool {

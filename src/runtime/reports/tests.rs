@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use mcdns_engine::Options;
 use mcdns_model::{ObjectKey, Timestamp};
 use mcdns_report::{COPY_NAME, Objects, Planner, Reader};
 
@@ -14,7 +13,7 @@ fn saved_state_from_before_a_link_is_not_reported_as_new_after_it() {
     let mut objects = Objects::new();
     let mut write = |reports: &mut Reports, state, now| {
         reports.set_lists(SourceId("kubernetes"), Lists { states: [(list.clone(), state)].into(), ..Lists::default() });
-        reports.resolve(&Engine::new(Options::default()));
+        reports.resolve(&Engine::new(mcdns_engine::Setup::default()));
         let mut planner = Planner::resume(COPY_NAME, &objects, 0);
         planner.set_lists("galactic".into(), reports.states().clone());
         planner.set_list_versions(reports.dates());

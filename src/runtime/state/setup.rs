@@ -1,17 +1,10 @@
 //! Builds the first state from the settings, the state directory and the first event of each source.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use mcdns_catalog::{Catalog, read_note};
-use mcdns_dns::{OwnerName, Ttl};
-use mcdns_engine::{DEFAULT_TTL, DeletionGuard, DynamicRecords, Engine, FailbackRole, Options, TrafficOptions};
-use mcdns_model::{
-    InventoryReport, Observation, ResourceKind, Timestamp, collections::SortedMap, discovery::DiscoveryOptions,
-    site::SiteOptions, view::View,
-};
+use mcdns_engine::{DeletionGuard, Engine, FailbackRole};
+use mcdns_model::{InventoryReport, Observation, ResourceKind, Timestamp, collections::SortedMap, site::SiteOptions};
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::Sites;
 use mcdns_state::HistoryLimits;
@@ -29,14 +22,10 @@ use crate::{
 /// What a [`State`] starts from.
 #[derive(Default)]
 pub struct Setup {
-    /// Options of the engine; `None` if the server only serves zone files.
-    pub options: Option<Options>,
-    /// Options of traffic management.
-    pub traffic: TrafficOptions,
-    /// Options of discovery.
-    pub discovery: DiscoveryOptions,
-    /// The zones that accept updates, with their stored records.
-    pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
+    /// What the engine starts with.
+    pub engine: mcdns_engine::Setup,
+    /// Whether the server computes names from objects, instead of only serving zone files.
+    pub has_federation: bool,
     /// Thresholds for holding deletions.
     pub deletion_guard: DeletionGuard,
     /// Limits of the history of changed names, if there is no state directory.
@@ -56,28 +45,14 @@ pub struct Setup {
     pub renews_state: bool,
     /// This site's settings.
     pub site: SiteOptions,
-    /// `serve.views`. [`Runtime::launch`](crate::Runtime::launch) takes them from its settings.
-    pub views: Vec<View>,
-    /// The zones whose clients query a provider; also from the settings.
-    pub provider_zones: BTreeSet<OwnerName>,
-    /// The zones whose provider locates clients itself; also from the settings.
-    pub geolocated_zones: BTreeSet<OwnerName>,
-    /// The zones that go to Route 53, each with the view of its publisher; also from the settings.
-    pub route53_zones: Vec<(OwnerName, Option<String>)>,
-    /// `memberSelector`; also from the settings.
-    pub member_selector: mcdns_model::LabelSelector,
-    /// `sources.discovery.ttl`, or `None` for its default; also from the settings.
-    pub discovery_ttl: Option<Ttl>,
 }
 
 impl State {
     /// Recovers the state directory, applies the first events and serves the result from `store`.
     pub fn from_setup(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
         let Setup {
-            options,
-            traffic,
-            discovery,
-            dynamic_records,
+            mut engine,
+            has_federation,
             deletion_guard,
             history,
             mut state,
@@ -87,12 +62,6 @@ impl State {
             expects_objects,
             renews_state,
             site,
-            views,
-            provider_zones,
-            geolocated_zones,
-            route53_zones,
-            member_selector,
-            discovery_ttl,
         } = setup;
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
@@ -100,24 +69,11 @@ impl State {
         let recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
         let clusters: SortedMap<_, _> =
             recovered.filter(|(key, _)| key.kind == ResourceKind::Cluster).cloned().collect();
-        let (computes, options) = (options.is_some(), options.unwrap_or_default());
-        let signed = events.iter().flat_map(|event| &event.changes).filter_map(|change| match change {
-            Change::Signer(apex, _) => Some(apex.clone()),
-            _ => None,
-        });
+        let deferred_options = defers.then(|| engine.options.clone());
+        engine.options = withhold_zones(engine.options, defers);
         let mut this = Self {
-            deferred_options: defers.then(|| options.clone()),
-            engine: Engine::new(withhold_zones(options, defers))
-                .with_traffic_options(traffic)
-                .with_discovery(discovery)
-                .with_discovery_ttl(discovery_ttl.unwrap_or(DEFAULT_TTL))
-                .with_provider_zones(provider_zones)
-                .with_geolocated_zones(geolocated_zones)
-                .with_route53_zones(route53_zones)
-                .with_member_selector(member_selector)
-                .with_signed_zones(signed)
-                .with_dynamic_records(dynamic_records)
-                .with_views(&views),
+            deferred_options,
+            engine: Engine::new(engine),
             catalog: Catalog::new(store, replicated),
             journal: Journal::new(history),
             sources: SourceStatuses::default(),
@@ -152,7 +108,7 @@ impl State {
         }
         this.restrict_catalog();
         if let Some((state, mut recovered)) = state {
-            if computes {
+            if has_federation {
                 this.recover_engine(&mut recovered, now, &mut commit);
             }
             this.journal.attach(state, recovered);
@@ -168,7 +124,7 @@ impl State {
             }
             this.apply_event(event, now, &mut commit);
         }
-        if computes {
+        if has_federation {
             // A cordon that was set at this replica ends when the cluster's own object, such as its KubeFedCluster, is
             // reported anew in an `InventoryReport`. A cluster that equals its saved copy must therefore not count as
             // reported.

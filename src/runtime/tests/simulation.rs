@@ -20,7 +20,7 @@ use std::{
 
 use mcdns_answer::Snapshot;
 use mcdns_dns::{OwnerName, Serial};
-use mcdns_engine::{DeletionGuard, Engine, Options, zone_digest};
+use mcdns_engine::{DeletionGuard, Engine, zone_digest};
 use mcdns_model::{
     InventoryReport, ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp, check::FindingCode,
     discovery::DiscoveryOptions, traffic::Drain, zone_serial::PublishedSerial,
@@ -218,13 +218,16 @@ impl Simulation {
                 self.state.release().unwrap();
                 let (state, events) = (Some(self.open()), vec![self.event(Vec::new())]);
                 let setup = Setup {
-                    options: Some(Options::default()),
-                    discovery: self.discovery.clone(),
+                    engine: mcdns_engine::Setup {
+                        discovery: self.discovery.clone(),
+                        views: views::settings(self.has_views),
+                        ..mcdns_engine::Setup::default()
+                    },
+                    has_federation: true,
                     deletion_guard: self.deletion_guard,
                     state,
                     events,
                     replicated: self.replicated,
-                    views: views::settings(self.has_views),
                     ..Setup::default()
                 };
                 (self.store, self.mirrors) = Default::default();
@@ -303,9 +306,11 @@ impl Simulation {
             if keeps_history || refused.contains(&one.key) { &self.mirrors.accepted[&one.key] } else { one }.clone()
         });
         let engine = self.state.engine();
-        let mut rebuilt = Engine::new(Options::default())
-            .with_discovery(self.discovery.clone())
-            .with_views(&views::settings(self.has_views));
+        let mut rebuilt = Engine::new(mcdns_engine::Setup {
+            discovery: self.discovery.clone(),
+            views: views::settings(self.has_views),
+            ..mcdns_engine::Setup::default()
+        });
         rebuilt.preset_cordons(engine.facts().asked_cordons().clone());
         let discovers = !self.discovery.sources.is_empty();
         if discovers {
@@ -429,7 +434,7 @@ fn one_source_never_deletes_what_another_still_has() {
     let event = |source, objects| SourceEvent::new(source, vec![Change::Objects(objects, None)], None);
     let (overlay, events) =
         (Some(Overlay::between(upper, &[], &[])), vec![event(SOURCE, federation().observations().collect())]);
-    let setup = Setup { options: Some(Options::default()), overlay, events, ..Setup::default() };
+    let setup = Setup { has_federation: true, overlay, events, ..Setup::default() };
     let (mut state, _) = State::from_setup(setup, Arc::default(), START);
     let record = nth(ResourceKind::ServiceRecord, 0);
     for (source, exists, records, duplicates) in
@@ -447,7 +452,7 @@ fn a_new_replica_serves_no_snapshot_without_the_held_names() {
     let all: Vec<_> = Federation::new(Shape { records: 12, ..SHAPE }).unwrap().observations().collect();
     let (records, rest): (Vec<_>, Vec<_>) =
         all.iter().cloned().partition(|one| one.key.kind == ResourceKind::ServiceRecord);
-    let mut leader = Engine::new(Options::default());
+    let mut leader = Engine::new(mcdns_engine::Setup::default());
     leader.load(&all, None);
     leader.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
 
@@ -455,7 +460,7 @@ fn a_new_replica_serves_no_snapshot_without_the_held_names() {
         let sync = Some(InitialSync { zones: synced, names: synced });
         SourceEvent::new(SOURCE, changes, Some(SourceStatus { sync, ..SourceStatus::default() }))
     };
-    let setup = Setup { options: Some(Options::default()), events: vec![event(Vec::new(), false)], ..Setup::default() };
+    let setup = Setup { has_federation: true, events: vec![event(Vec::new(), false)], ..Setup::default() };
     let (mut state, _) = State::from_setup(setup, Arc::default(), START);
     assert!(
         state.process(Input::SharedHolds(leader.inspect().shared_holds().for_server(false)), START).updates.is_empty()

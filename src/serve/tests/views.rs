@@ -9,7 +9,7 @@ use mcdns_answer::{
     Patch, Snapshot,
     clients::{ClientNetwork, ClientOptions},
 };
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ObjectKey, Observation, Resource, ResourceKind,
     discovery::{ClusterSetOptions, DiscoveryOptions, ImportedPort, McsFact, SourceKind},
@@ -30,7 +30,7 @@ const NSID_AND_SUBNET: [u8; 15] = [0, 3, 0, 0, 0, 8, 0, 7, 0, 1, 24, 0, 10, 1, 0
 fn served(read: &[&str]) -> Snapshot {
     let cluster_set = Some(ClusterSetOptions { zone: name("clusterset.local"), cluster: "ohio".into() });
     let options = DiscoveryOptions { sources: [SourceKind::ClusterSet].into(), cluster_set, ..Default::default() };
-    let mut engine = Engine::new(Options::default()).with_discovery(options);
+    let mut engine = Engine::new(Setup { discovery: options, ..Setup::default() });
     let mut networks = Vec::new();
     for (index, cluster) in (0..).zip(CLUSTERS) {
         let key = ObjectKey::host(ResourceKind::Cluster, &engine.facts().options().system_namespace, cluster);

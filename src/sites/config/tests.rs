@@ -8,7 +8,7 @@ mod selection;
 
 use std::collections::BTreeMap;
 
-use mcdns_engine::Options;
+use mcdns_engine::{Options, Setup};
 use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored, check::Reason,
     site::config::SiteCopy,
@@ -37,7 +37,7 @@ struct Server {
 }
 
 fn engine() -> Engine {
-    Engine::new(Options { system_namespace: "fed".into(), ..Options::default() })
+    Engine::new(Setup { options: Options { system_namespace: "fed".into(), ..Options::default() }, ..Setup::default() })
 }
 
 fn key(name: &str) -> ObjectKey {

@@ -43,7 +43,7 @@ pub(super) fn of_all_sites(roster: &Roster, engine: &Engine) -> SiteServers {
 mod tests {
     use std::{net::IpAddr, sync::Arc};
 
-    use mcdns_engine::Options;
+    use mcdns_engine::Setup;
     use mcdns_model::{
         report::SiteReport,
         site::{Link, SiteHeader},
@@ -59,7 +59,7 @@ mod tests {
                 (roster.options.name, roster.options.join) = ("ohio".into(), join);
                 let link = |site| Link { is_first: site == first, ..Link::default() };
                 roster.set_links(["ohio", "tokyo"].map(|site| (SiteName::from(site), link(site))).into());
-                own_name_servers(&roster, &Engine::new(Options::default())).has_joined
+                own_name_servers(&roster, &Engine::new(Setup::default())).has_joined
             };
             assert_eq!([false, true].map(has_joined), expected, "{first}");
         }
@@ -80,7 +80,7 @@ mod tests {
                 let link = |site| Link { coordinator_term: u64::from(site == coordinator), ..Link::default() };
                 roster.set_links([own, other].map(|site| (SiteName::from(site), link(site))).into());
                 roster.peers.get_mut(other).unwrap().report = report(other);
-                let servers = of_all_sites(&roster, &Engine::new(Options::default()));
+                let servers = of_all_sites(&roster, &Engine::new(Setup::default()));
                 assert_eq!(servers.first, Some(addresses("ohio")));
                 assert_eq!(servers.joined.into_iter().collect::<Vec<_>>(), [("tokyo".into(), addresses("tokyo"))]);
             }

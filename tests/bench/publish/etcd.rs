@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, anyhow, bail, ensure};
 use interop::CoreDns;
-use mcdns_engine::{EmptyLevels, Engine, Options};
+use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{
@@ -53,7 +53,7 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let etcd = Etcd::start().await;
     let coredns = CoreDns::start(&etcd, &[APEX]);
     let federation = Federation::new(SHAPE)?;
-    let mut engine = Engine::new(Options::default());
+    let mut engine = Engine::new(Setup::default());
     let observations: Vec<_> = federation.observations().collect();
     engine.load(&observations, None);
     let engine = Arc::new(Mutex::new(engine));

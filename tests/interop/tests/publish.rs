@@ -11,7 +11,7 @@ use std::{
 use hickory_proto::rr::RecordType;
 use interop::{CoreDns, PATIENCE, ask, queries};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, Options};
+use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::{LoadBalancerItem, Observation, Resource, Timestamp};
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{
@@ -72,7 +72,7 @@ struct Program {
 
 impl Program {
     async fn start(federation: &Federation, etcd: &Etcd) -> Self {
-        let mut engine = Engine::new(Options::default());
+        let mut engine = Engine::new(Setup::default());
         let observations: Vec<_> = federation.observations().map(dual_stack).collect();
         let update = engine.load(&observations, None);
         assert!(update.refused.is_empty(), "{:?}", update.refused);

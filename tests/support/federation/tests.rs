@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::{Resource, ResourceKind, Scope};
 use serde_json::Value;
 
@@ -45,7 +45,7 @@ fn object_counts_match_the_shape() {
 #[test]
 fn a_record_has_a_name_for_each_of_its_regions_and_availability_zones() {
     let federation = small();
-    let mut engine = Engine::new(Options::default());
+    let mut engine = Engine::new(Setup::default());
     let observations: Vec<_> = federation.observations().collect();
     assert_eq!(engine.load(&observations, None).refused, []);
     let name = federation.global_name(7).parse().expect("it is a name");
@@ -63,7 +63,7 @@ fn a_record_has_a_name_for_each_of_its_regions_and_availability_zones() {
 #[test]
 fn only_losing_the_last_ready_endpoint_changes_answers() {
     let federation = small();
-    let mut engine = Engine::new(Options::default());
+    let mut engine = Engine::new(Setup::default());
     let observations: Vec<_> = federation.observations().collect();
     assert_eq!(engine.load(&observations, None).refused, []);
     let one_left = engine.load(&[federation.slice(3, 1, 1)], None);

@@ -9,7 +9,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, Options, Update, WorkloadState};
+use mcdns_engine::{EmptyLevels, Engine, Update, WorkloadState};
 use mcdns_model::{
     Timestamp,
     check::{Diagnostic, Severity},
@@ -66,8 +66,12 @@ impl Server {
     fn new(root: &TempDir, fixture: &Fixture, setup: Setup) -> Self {
         let options = DiscoveryOptions { sources: [SourceKind::Annotations].into(), ..DiscoveryOptions::default() };
         let directory = Directory::new(root.path(), directory::Options::default()).with_discovery(&options);
-        let engine = Engine::new(Options::default()).with_discovery(options);
-        let engine = engine.with_route53_zones(vec![(name(APEX), None)]).with_geolocated_zones([name(APEX)].into());
+        let engine = Engine::new(mcdns_engine::Setup {
+            discovery: options,
+            route53_zones: vec![(name(APEX), None)],
+            geolocated_zones: [name(APEX)].into(),
+            ..mcdns_engine::Setup::default()
+        });
         let settings = json!({"managedHealthChecks": setup.has_managed_checks, "evaluateTargetHealth": setup.evaluates_target_health});
         let writer = fixture.writer(&settings).delaying_deletions();
         let hosts = HostsFile::new(root.path().join("hosts"));

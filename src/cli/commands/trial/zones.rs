@@ -19,7 +19,7 @@ use crate::{
 /// Prints the zones of the hosts in `first`, the objects that were read at start-up, and the command that serves the
 /// largest.
 pub(super) fn print(first: SourceEvent, contexts: &Contexts, settings: &Settings, output: Output) -> Result<Outcome> {
-    let mut engine = Engine::new(Options::default()).with_discovery(settings.discovery_options());
+    let mut engine = Engine::new(settings.engine_setup(Options::default()));
     for change in first.changes {
         if let Change::Objects(observations, _) = change {
             engine.load(&observations, None);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use mcdns_engine::{Engine, Options};
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ConditionStatus, InventoryReport, NamespacedName, Observation, Resource, ResourceKind, Scope, Timestamp,
     discovery::{DiscoveryOptions, ServiceFact, SliceFact, SourceKind},
@@ -42,7 +42,7 @@ fn empty() -> Federation {
         domain: "galactic".into(),
         ..DiscoveryOptions::default()
     };
-    Federation { engine: Engine::new(Options::default()).with_discovery(options), now: Some(Timestamp(0)) }
+    Federation { engine: Engine::new(Setup { discovery: options, ..Setup::default() }), now: Some(Timestamp(0)) }
 }
 
 /// Twelve Services with names, and a hundred without.

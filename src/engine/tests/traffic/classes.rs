@@ -161,7 +161,8 @@ fn the_minimum_gives_no_traffic_to_weight_0(#[case] states: &str, #[case] global
 #[case::the_only_cluster("a us/us1: 10.0.0.1", "0", "A 1")]
 fn a_drain_does_not_wait_for_endpoints(#[case] clusters: &str, #[case] states: &str, #[case] content: &str) {
     let (mut federation, drain) = (in_state(clusters, tiered(), states), Drain::new("a".into()));
-    let preview = Simulator::new(&federation.engine).simulate_drain(&"a".into(), &drain);
+    let scenario = Scenario::Drain("a".into(), drain.clone());
+    let preview = Simulator::new(&federation.engine).simulate(&scenario, Duration::ZERO).unwrap();
     assert!(preview.names.iter().all(|name| !name.after.contains("a")), "{preview:?}");
     federation.engine.set_local_drain(&"a".into(), Some(drain), federation.now);
     federation.wait_until(10_000);

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use mcdns_answer::clients::ClientMap;
 use mcdns_dns::OwnerName;
-use mcdns_engine::{FailbackRole, Options, Scenario, SimulatedOutcome, Simulator};
+use mcdns_engine::{Engine, FailbackRole, Options, Scenario, Setup, SimulatedOutcome, Simulator};
 use mcdns_model::{
     ConditionStatus, NamespacedName, Resource, ResourceKind, Timestamp,
     check::{Reason, Severity},
@@ -295,9 +295,14 @@ fn a_rule_with_countries_needs_a_database(#[case] text: &str, #[case] severity: 
 fn a_policy_is_not_degraded_if_a_provider_locates_all_its_clients() {
     let mut all = rules("stay c").to_vec();
     all[0].clients.continents.insert(Continent::Europe);
-    let mut federation = with_policy(THREE, Policy { client_rules: all.into(), ..checked() });
-    let zones: BTreeSet<_> = federation.engine.inspect().apexes().cloned().collect();
-    federation.engine = federation.engine.with_provider_zones(zones.clone()).with_geolocated_zones(zones);
+    let zones = BTreeSet::from(["example.com".parse().unwrap()]);
+    let options = Federation::default().engine.facts().options().clone();
+    let engine =
+        Engine::new(Setup { options, provider_zones: zones.clone(), geolocated_zones: zones, ..Setup::default() });
+    let mut federation = Federation { engine, now: Some(Timestamp(0)) };
+    let policy = file_policy(Policy { client_rules: all.into(), ..checked() });
+    federation.load([base_objects(THREE), vec![nginx(), policy]].concat());
+    federation.fail(&[]);
     federation.engine.set_lacks_countries(true);
     assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(Severity::Error), "it advertises an address");
     federation.engine.take_traffic_update();

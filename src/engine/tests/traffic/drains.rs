@@ -6,7 +6,7 @@ mod scope;
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_engine::{Engine, TrafficOptions};
+use mcdns_engine::{Engine, Setup, TrafficOptions};
 use mcdns_model::{
     Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
     traffic::{Confirmation, Drain, DrainPhase, DrainStatus, Policy},
@@ -168,8 +168,11 @@ fn an_edit_keeps_the_cluster_out_and_waits_again() {
 #[test]
 fn a_drain_waits_for_publishers_and_their_fixed_ttl() {
     let mut federation = Federation { now: Some(Timestamp(0)), ..Federation::default() };
-    federation.engine = Engine::new(federation.engine.facts().options().clone())
-        .with_traffic_options(TrafficOptions { awaits_publishers: true, ..TrafficOptions::default() });
+    federation.engine = Engine::new(Setup {
+        options: federation.engine.facts().options().clone(),
+        traffic: TrafficOptions { awaits_publishers: true, ..TrafficOptions::default() },
+        ..Setup::default()
+    });
     federation.load([base_objects(THREE), vec![nginx()]].concat());
     federation.start_drain(drain("a"));
     let confirm = |federation: &mut Federation, checkpoint| {

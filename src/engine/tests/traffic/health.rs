@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_engine::{Engine, TrafficEventKind, TrafficOptions};
+use mcdns_engine::{Engine, Setup, TrafficEventKind, TrafficOptions};
 use mcdns_model::{
     ConditionStatus, NamespacedName, Object, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind, Scope,
     ServiceRecordFact,
@@ -216,8 +216,11 @@ fn a_forbidden_address_is_reported_and_stays_in_the_answers() {
     let limits =
         ProbeLimits { allow_loopback: true, networks: vec!["127.0.0.0/8".parse().unwrap()], ports: vec![80..=80] };
     let mut federation = Federation::default();
-    federation.engine = Engine::new(federation.engine.facts().options().clone())
-        .with_traffic_options(TrafficOptions { limits, ..TrafficOptions::default() });
+    federation.engine = Engine::new(Setup {
+        options: federation.engine.facts().options().clone(),
+        traffic: TrafficOptions { limits, ..TrafficOptions::default() },
+        ..Setup::default()
+    });
     let objects = vec![nginx(), file_policy(checked())];
     federation.load([base_objects("a us/us1: 127.0.0.1; b us/us2: 10.0.0.2"), objects].concat());
     federation.fail(&[]);

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use mcdns_engine::Options;
 use mcdns_model::{
     Timestamp,
     check::{Cause, Diagnostic, Reason},
@@ -15,7 +14,7 @@ const SOURCE: SourceId = SourceId("test");
 
 fn state_with(status: SourceStatus) -> State {
     let events = vec![SourceEvent::new(SOURCE, Vec::new(), Some(status))];
-    let setup = Setup { options: Some(Options::default()), events, ..Setup::default() };
+    let setup = Setup { has_federation: true, events, ..Setup::default() };
     State::from_setup(setup, Arc::default(), NOW).0
 }
 

@@ -79,12 +79,15 @@ impl Process {
         let saved_keys = saved_keys.collect();
         let Values { join, domain, copies } = world.values[site];
         let setup = Setup {
-            discovery: domain.map(|name| discovery(name, sources)).unwrap_or_default(),
+            engine: mcdns_engine::Setup {
+                discovery: domain.map(|name| discovery(name, sources)).unwrap_or_default(),
+                views: views::settings(world.has_views),
+                ..mcdns_engine::Setup::default()
+            },
             site: SiteOptions { name: SITES[site].into(), role: role(site), join, copies, ..SiteOptions::default() },
             events: vec![event(Vec::new(), false, true)],
             state,
             renews_state: true,
-            views: views::settings(world.has_views),
             ..setup()
         };
         let leads = watch::Sender::new(true);

@@ -78,8 +78,11 @@ fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Chan
 
 fn start(name: &str, role: SiteRole, awaits_publishers: bool, now: Timestamp) -> Server {
     let setup = Setup {
-        options: Some(Options { grace_seconds: 86_400, ..Options::default() }),
-        traffic: TrafficOptions { awaits_publishers, ..TrafficOptions::default() },
+        engine: mcdns_engine::Setup {
+            options: Options { grace_seconds: 86_400, ..Options::default() },
+            traffic: TrafficOptions { awaits_publishers, ..TrafficOptions::default() },
+            ..site::setup().engine
+        },
         site: SiteOptions { name: name.into(), role, ..SiteOptions::default() },
         replicated: false,
         ..site::setup()

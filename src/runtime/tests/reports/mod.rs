@@ -79,8 +79,11 @@ impl Site {
     fn new(index: usize, report: Objects, nacos: Option<&str>, copies: CopyMode, now: Timestamp) -> Self {
         let advertise = vec![[198, 51, 100, u8::try_from(index).unwrap() + 1].into()];
         let setup = Setup {
-            options: Some(Options { advertise, ..Options::default() }),
-            discovery: site::discovery("galactic", &[SourceKind::Nacos, SourceKind::Flomesh]),
+            engine: mcdns_engine::Setup {
+                options: Options { advertise, ..Options::default() },
+                discovery: site::discovery("galactic", &[SourceKind::Nacos, SourceKind::Flomesh]),
+                ..mcdns_engine::Setup::default()
+            },
             site: SiteOptions {
                 name: NAMES[index].into(),
                 role: role(index),

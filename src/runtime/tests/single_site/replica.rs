@@ -53,7 +53,8 @@ impl Replica {
         let is_saved = |member: &usize| known.contains_key(&ObjectKey::observed_member(&MEMBERS[*member].into()));
         let read_members = (0..MEMBERS.len()).filter(is_saved).collect();
         let events = vec![event(vec![Change::Lists(Lists { is_host_only, ..Lists::default() })], false, true)];
-        let setup = Setup { events, state, renews_state: true, views: views::settings(has_views), ..site::setup() };
+        let mut setup = Setup { events, state, renews_state: true, ..site::setup() };
+        setup.engine.views = views::settings(has_views);
         Self {
             server: Server::start(setup, now),
             is_host_only,

@@ -9,7 +9,7 @@ mod outputs;
 
 use std::{cell::RefCell, collections::BTreeMap, mem::take, sync::Arc, time::Duration};
 
-use mcdns_engine::{Options, SharedHolds};
+use mcdns_engine::SharedHolds;
 use mcdns_model::{
     Timestamp,
     discovery::{DiscoveryOptions, SourceKind},
@@ -34,8 +34,8 @@ pub(crate) use self::{
 /// The settings of a replica that discovers labelled Services, and has read nothing.
 pub(crate) fn setup() -> Setup {
     Setup {
-        options: Some(Options::default()),
-        discovery: discovery("galactic", &[]),
+        engine: mcdns_engine::Setup { discovery: discovery("galactic", &[]), ..mcdns_engine::Setup::default() },
+        has_federation: true,
         events: vec![event(Vec::new(), false, false)],
         replicated: true,
         ..Setup::default()

@@ -74,7 +74,7 @@ impl Server {
         let watches = Kubernetes::new(clusters.host.client(), watch_options(&settings))
             .with_connect(Arc::new(move |name: &ClusterName| members.get(&**name).map(ApiServer::client)));
         let source = KubernetesSource::start(watches, &settings, Arc::new(|_, _| {}));
-        let setup = Setup { options: Some(mcdns_engine::Options::default()), overlay, ..Setup::default() };
+        let setup = Setup { has_federation: true, overlay, ..Setup::default() };
         let state = Box::new(State::from_setup(setup, Arc::default(), Timestamp(0)).0);
         let subscriber = source.removal_subscriber();
         let mut server = Self { source, subscriber, state, started: Instant::now(), objects: SortedMap::new() };

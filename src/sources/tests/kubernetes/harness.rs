@@ -9,7 +9,7 @@ use std::{
 use mcdns_answer::Zone;
 use mcdns_api::{Standing, StandingKey};
 use mcdns_dns::{RecordType, display_rdata};
-use mcdns_engine::Engine;
+use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
@@ -104,7 +104,7 @@ impl Federation {
         kubernetes.recover(known.clone());
         let (sender, batches) = mpsc::channel(1);
         let handle = kubernetes.start(sender);
-        let mut engine = Engine::new(mcdns_engine::Options::default()).with_discovery(self.discovery.clone());
+        let mut engine = Engine::new(Setup { discovery: self.discovery.clone(), ..Setup::default() });
         let observe = |(key, object): &(ObjectKey, Arc<Object>)| Observation {
             key: key.clone(),
             object: Some(Arc::clone(object)),

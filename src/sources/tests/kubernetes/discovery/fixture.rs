@@ -12,7 +12,7 @@ use mcdns_answer::{
     clients::{ClientMap, ClientNetwork, ClientOptions},
 };
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{Engine, Memory, Options};
+use mcdns_engine::{Engine, Memory, Setup};
 use mcdns_model::{
     Timestamp,
     collections::SortedSet,
@@ -47,17 +47,18 @@ impl Files {
             })
             .collect();
         let sources = sources.iter().copied().collect();
-        Self::open(DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() }, &views)
+        let discovery = DiscoveryOptions { sources, domain: "galactic".into(), ..DiscoveryOptions::default() };
+        Self::open(Setup { discovery, views, ..Setup::default() })
     }
 
     pub(super) fn with(options: DiscoveryOptions) -> Self {
-        Self::open(options, &[])
+        Self::open(Setup { discovery: options, ..Setup::default() })
     }
 
-    fn open(options: DiscoveryOptions, views: &[View]) -> Self {
+    fn open(setup: Setup) -> Self {
         let root = tempfile::tempdir().expect("a directory");
-        let directory = Directory::new(root.path(), directory::Options::default()).with_discovery(&options);
-        let engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
+        let directory = Directory::new(root.path(), directory::Options::default()).with_discovery(&setup.discovery);
+        let engine = Engine::new(setup);
         let mut files = Self { root, directory, engine, now: Timestamp(1_800_000_000_000) };
         files.put(
             "host/domain.yaml",
@@ -76,11 +77,11 @@ impl Files {
         files
     }
 
-    /// Tells an engine without records that its zone goes to Route 53.
-    pub(super) fn at_route53(mut self) -> Self {
-        let zones = vec![("example.com".parse().expect("a name"), None)];
-        self.engine = self.engine.with_route53_zones(zones);
-        self
+    /// Starts again, with an engine whose zone goes to Route 53.
+    pub(super) fn at_route53(self) -> Self {
+        let discovery = self.engine.facts().discovery_options().clone();
+        let route53_zones = vec![("example.com".parse().expect("a name"), None)];
+        Self::open(Setup { discovery, route53_zones, ..Setup::default() })
     }
 
     /// Reads everything into a new engine that has these views.
@@ -117,7 +118,7 @@ impl Files {
     fn replace_engine(&mut self, views: &[View]) {
         let options = self.engine.facts().discovery_options().clone();
         self.directory = Directory::new(self.root.path(), directory::Options::default()).with_discovery(&options);
-        self.engine = Engine::new(Options::default()).with_discovery(options).with_views(views);
+        self.engine = Engine::new(Setup { discovery: options, views: views.to_vec(), ..Setup::default() });
     }
 
     /// Writes a file and applies it.

@@ -195,10 +195,9 @@ fn backends_are_pooled_and_each_service_counts_once(#[values("HTTPRoute", "Ingre
     shared.expect("1: 10%, 2: 90%", "");
 
     let drain = Drain { namespaces: vec!["blog".into()], ..Drain::new("ohio".into()) };
-    assert_eq!(
-        mcdns_engine::Simulator::new(&shared.files.engine).simulate_drain(&"ohio".into(), &drain).names.len(),
-        1
-    );
+    let scenario = mcdns_engine::Scenario::Drain("ohio".into(), drain);
+    let preview = mcdns_engine::Simulator::new(&shared.files.engine).simulate(&scenario, std::time::Duration::ZERO);
+    assert_eq!(preview.expect("a simulation").names.len(), 1);
     shared.drain("cluster: ohio, namespaces: [blog]");
     assert_eq!(answers(&shared.files, HOST, 1), "2");
 }
