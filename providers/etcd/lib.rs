@@ -40,10 +40,10 @@ use futures::{future::BoxFuture, stream::BoxStream};
 use lease::Lease;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd_client::Position;
-use mcdns_plan::{CurrentZone, Group, ManagerId, WantedName};
+use mcdns_plan::{CurrentName, CurrentZone, ManagerId};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, SettingError, Unpublishable,
-    lease::LeaseStore,
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, SettingError, Translation,
+    Unpublishable, lease::LeaseStore,
 };
 use mcdns_skydns::Prefix;
 use read::Reader;
@@ -227,8 +227,8 @@ impl Publisher for Etcd {
         &self.capabilities
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        self.codec.translate(wanted)
+    fn translate(&self, name: &RoutedName, _: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        name.translate_plain(|wanted| self.codec.translate(wanted))
     }
 
     /// The configured zones, because etcd has no concept of zones.

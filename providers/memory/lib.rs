@@ -15,9 +15,10 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, WantedName};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, Unpublishable,
+    ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
+    Unpublishable,
     lease::{LeaseStore, Write},
     ownership::{MarkStep, TxtRegistry, ownable_types},
 };
@@ -253,11 +254,13 @@ impl Publisher for Memory {
         &self.capabilities
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        let group = Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets);
-        // Reject a name that is too long to have an ownership record.
-        self.registry.marks(&wanted.apex, &group)?;
-        Ok(group)
+    fn translate(&self, name: &RoutedName, _: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        name.translate_plain(|wanted| {
+            let group = Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets);
+            // Reject a name that is too long to have an ownership record.
+            self.registry.marks(&wanted.apex, &group)?;
+            Ok(group)
+        })
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

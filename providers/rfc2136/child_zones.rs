@@ -58,7 +58,7 @@ impl ChildZones {
     }
 
     /// Schedules a check of all new names, and of the existing ones that have waited longest.
-    pub(crate) fn schedule(&mut self, wanted: &[WantedName]) {
+    pub(crate) fn schedule(&mut self, wanted: &[&WantedName]) {
         self.cuts.extend(wanted.iter().filter(|one| one.rrset(RecordType::NS).is_some()).map(|one| one.owner.clone()));
         for one in wanted {
             if let Some(name) = self.unwritten.take(&one.owner) {

@@ -22,9 +22,10 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType, Ttl, rdata_target};
-use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
+use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, NameLookups, PublishError, Publisher, SettingError, Unpublishable, ZoneStore,
+    ApplyReport, Batch, Capabilities, NameLookups, PublishError, Publisher, RoutedName, SettingError, Translation,
+    Unpublishable, ZoneStore,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -118,24 +119,29 @@ impl Publisher for Rfc2136 {
         &self.capabilities
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        if let Some(child) = self.cache().get(&wanted.apex).and_then(|cache| cache.children.above(&wanted.owner))
-            && wanted.infrastructure.is_none()
-        {
-            let why =
-                format!("the server answers from its zone {child}; give that zone a Domain, and add it to `zones`");
-            return Err(Unpublishable(SkipReason::occlusion(&why)));
-        }
-        let records = wanted.rrsets.iter().flat_map(mcdns_dns::Rrset::data);
-        let size: usize = records.map(|data| wire::COMPRESSED_HEAD + data.len()).sum();
-        if size > MAX_GROUP_SIZE {
-            return Err(Unpublishable(format!("its records have {size} bytes, but an update holds {MAX_GROUP_SIZE}")));
-        }
-        Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets))
+    fn translate(&self, name: &RoutedName, _: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        name.translate_plain(|wanted| {
+            if let Some(child) = self.cache().get(&wanted.apex).and_then(|cache| cache.children.above(&wanted.owner))
+                && wanted.infrastructure.is_none()
+            {
+                let why =
+                    format!("the server answers from its zone {child}; give that zone a Domain, and add it to `zones`");
+                return Err(Unpublishable(SkipReason::occlusion(&why)));
+            }
+            let records = wanted.rrsets.iter().flat_map(mcdns_dns::Rrset::data);
+            let size: usize = records.map(|data| wire::COMPRESSED_HEAD + data.len()).sum();
+            if size > MAX_GROUP_SIZE {
+                return Err(Unpublishable(format!(
+                    "its records have {size} bytes, but an update holds {MAX_GROUP_SIZE}"
+                )));
+            }
+            Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets))
+        })
     }
 
-    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
-        self.with_child_zones(apex, |children| children.schedule(wanted));
+    fn prepare<'a>(&'a self, apex: &'a OwnerName, names: &'a [RoutedName]) -> BoxFuture<'a, Result<(), PublishError>> {
+        let wanted: Vec<_> = names.iter().map(|name| &name.wanted).filter(|one| !one.rrsets.is_empty()).collect();
+        self.with_child_zones(apex, |children| children.schedule(&wanted));
         Box::pin(std::future::ready(Ok(())))
     }
 

@@ -12,7 +12,7 @@
 //! host name therefore becomes a CNAME too. Route 53 allows neither a CNAME nor an alias with multivalue routing.
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
-use mcdns_engine::AnnotatedSet;
+use mcdns_engine::{AnnotatedSet, NameAnnotations};
 use mcdns_model::{
     Routing,
     check::shorten,
@@ -21,7 +21,7 @@ use mcdns_model::{
     steering::ClusterTarget,
 };
 use mcdns_plan::{RecordSet, RoutedSet, type_family};
-use mcdns_publish::{AnnotationsAtName, RoutedName, Translation, Unpublishable, address_rrsets};
+use mcdns_publish::{RoutedName, Translation, Unpublishable, address_rrsets};
 
 use crate::{
     policy::has_only_pools,
@@ -31,18 +31,23 @@ use crate::{
 
 impl Translator<'_> {
     /// Translates a name that has provider annotations.
-    pub(crate) fn annotated(&self, name: &RoutedName, at: AnnotationsAtName<'_>) -> Result<Translation, Unpublishable> {
+    pub(crate) fn annotated(
+        &self,
+        name: &RoutedName,
+        annotations: &NameAnnotations,
+        has_foreign_records: bool,
+    ) -> Result<Translation, Unpublishable> {
         if !name.wanted.rrsets.iter().any(|rrset| type_family(rrset.record_type) == RecordType::A) {
             return self.translate(name);
         }
         // The policy of such a name does not steer it, and Route 53 does not run its check.
         let name = &RoutedName { policy: None, ..name.clone() };
         let is_named_target = name.wanted.rrset(RecordType::CNAME).is_some();
-        if at.sets.is_empty() {
-            return self.adjusted(name, at.adjustments);
+        if annotations.sets.is_empty() {
+            return self.adjusted(name, &annotations.adjustments);
         }
         if is_named_target || has_only_pools(name) {
-            return self.with_sets(name, at.sets, at.has_foreign_records);
+            return self.with_sets(name, &annotations.sets, has_foreign_records);
         }
         let mut translation = self.translate(name)?;
         let why = "the routing annotations have no effect, because the name also has addresses of another source";
@@ -68,7 +73,7 @@ impl Translator<'_> {
         if routed.is_empty() {
             return self.translate(name);
         }
-        let entries = RoutedName { wanted: name.wanted.clone(), routed, policy: None };
+        let entries = RoutedName { routed, ..name.wanted.clone().into() };
         // Like external-dns, drop the properties that do not apply, such as `aws-evaluate-target-health` on a CNAME.
         let mut translated = self.routed(&entries, Origin::Annotations, &mut Vec::new())?;
         withhold_dead_ipv6(&mut translated, sets);

@@ -22,8 +22,8 @@ use mcdns_model::{
     discovery::UNLOCATED_COUNTRIES,
     traffic::ClientRule,
 };
-use mcdns_plan::{Group, RecordSet, WantedName};
-use mcdns_publish::{RoutedName, RulesAtName};
+use mcdns_plan::{CurrentName, Group, Ownership, RecordSet, WantedName};
+use mcdns_publish::RoutedName;
 
 use crate::{
     nested,
@@ -80,16 +80,17 @@ struct Attempt<'a> {
 
 impl Translator<'_> {
     /// Translates the policy of a name with its client rules, as far as Route 53 can express them.
-    pub(crate) fn located(&self, name: &RoutedName, RulesAtName { rules, published }: RulesAtName<'_>) -> Located {
+    pub(crate) fn located(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Located {
         let mut located = Located::default();
         let Some(policy) = name.policy.as_deref() else { return located };
-        for rule in rules.iter().map(|one| &one.rule).filter(|rule| !rule.clients.networks.is_empty()) {
+        for rule in policy.rules.iter().map(|one| &one.rule).filter(|rule| !rule.clients.networks.is_empty()) {
             located.lose(rule, "Route 53 cannot match networks, so it goes by their country");
         }
-        let rules: Vec<_> = rules.iter().filter(|one| !locations(&one.rule).is_empty()).collect();
+        let rules: Vec<_> = policy.rules.iter().filter(|one| !locations(&one.rule).is_empty()).collect();
         if !rules.is_empty() {
             let mut audiences = vec![Audience { rule: None, policy: policy.clone(), slot: DEFAULT_SLOT }];
             audiences.extend(rules.iter().zip(0..).map(|(rule, position)| Audience::of(rule, position, policy)));
+            let published = existing.filter(|one| one.ownership == Ownership::Ours).map(|one| &one.group);
             match self.locate(name, &audiences, published) {
                 Ok(result) => {
                     located.sets = result.sets;
@@ -162,6 +163,7 @@ impl<'a> Audience<'a> {
             active: routed.active.clone(),
             healthy: usable(&routed.healthy),
             candidates: usable(&routed.candidates),
+            rules: Vec::new(),
         };
         // A rule that becomes strict moves to another slot, so that a former leader can no longer send its clients away.
         let slot = DEFAULT_SLOT + 1 + 2 * position + u32::from(routed.rule.is_strict());

@@ -77,10 +77,10 @@ use mcdns_model::{
     check::Severity,
     collections::{CollectBTree as _, SortedMap},
 };
-use mcdns_plan::{Change, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason, WantedName};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason};
 use mcdns_publish::{
-    AnnotationRouter, AnnotationsAtName, ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome,
-    PublishError, Publisher, ReadName, RoutedName, RulesAtName, SettingError, Translation, Unpublishable, ZoneStore,
+    AnnotationRouter, ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome, PublishError,
+    Publisher, ReadName, RoutedName, SettingError, Translation, Unpublishable, ZoneStore, has_foreign_records,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -203,34 +203,12 @@ pub fn publisher(
 }
 
 impl ClientRouter for Route53 {
-    fn translate_with_rules(&self, name: &RoutedName, rules: RulesAtName<'_>) -> Result<Translation, Unpublishable> {
-        self.check_not_delegated(&name.wanted.apex)?;
-        self.with_translator(&name.wanted.apex, |translator| {
-            translator.translate_with(name, translator.located(name, rules).sets)
-        })
-    }
-
-    fn limitations_with_rules(&self, name: &RoutedName, rules: RulesAtName<'_>) -> Vec<(String, Severity)> {
-        self.with_translator(&name.wanted.apex, |translator| {
-            translator.located(name, rules).limitations.into_iter().collect()
-        })
-    }
-
     fn restore_strict_sets(&self, published: &Group, reduced: Group) -> Group {
         geolocation::restore_strict_sets(published, reduced)
     }
 }
 
 impl AnnotationRouter for Route53 {
-    fn translate_annotated(&self, name: &RoutedName, at: AnnotationsAtName<'_>) -> Result<Translation, Unpublishable> {
-        self.check_not_delegated(&name.wanted.apex)?;
-        self.with_translator(&name.wanted.apex, |translator| translator.annotated(name, at))
-    }
-
-    fn limitation_with_annotations(&self, name: &RoutedName) -> Option<String> {
-        self.with_translator(&name.wanted.apex, |translator| translator.missing_managed_checks(name))
-    }
-
     fn is_hosted_zone(&self, apex: &OwnerName, id: &str) -> bool {
         self.with_translator(apex, |translator| translator.is_hosted_zone(id))
     }
@@ -249,13 +227,12 @@ impl Publisher for Route53 {
         &self.capabilities
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        Ok(self.translate_routed(&wanted.clone().into())?.group)
-    }
-
-    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+    fn translate(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
         self.check_not_delegated(&name.wanted.apex)?;
-        self.with_translator(&name.wanted.apex, |translator| translator.translate(name))
+        self.with_translator(&name.wanted.apex, |translator| match name.routing_annotations() {
+            Some(annotations) => translator.annotated(name, annotations, existing.is_some_and(has_foreign_records)),
+            None => translator.translate_with(name, translator.located(name, existing).sets),
+        })
     }
 
     fn client_router(&self) -> Option<&dyn ClientRouter> {
@@ -266,12 +243,15 @@ impl Publisher for Route53 {
         Some(self)
     }
 
-    fn limitations(&self, name: &RoutedName) -> Vec<String> {
-        self.with_translator(&name.wanted.apex, |translator| translator.native(name).limitations.into_iter().collect())
-    }
-
-    fn added_field_limitation(&self, field: mcdns_model::traffic::AddedField) -> Option<String> {
-        Some(policy::added_field_limitation(field))
+    fn limitations(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Vec<(String, Severity)> {
+        let warning = |message| (message, Severity::Warning);
+        self.with_translator(&name.wanted.apex, |translator| {
+            if name.routing_annotations().is_some() {
+                return translator.missing_managed_checks(name).into_iter().map(warning).collect();
+            }
+            let of_fields = name.policy.iter().flat_map(|policy| policy::added_field_limitations(policy));
+            of_fields.map(warning).chain(translator.located(name, existing).limitations).collect()
+        })
     }
 
     fn without_dangling_sets(&self, group: Group) -> Group {

@@ -79,9 +79,14 @@ pub(crate) struct Builder<'a> {
     pub limitations: BTreeSet<String>,
 }
 
-/// Describes what Route 53 does instead of following a field that it has no counterpart for.
-pub(crate) fn added_field_limitation(field: AddedField) -> String {
-    field.static_limitation().unwrap_or_else(|| format!("{}: {NEEDS_MCDNS}", field.path()))
+/// Describes what Route 53 does instead of following the fields for which it gets only the pools that mcdns has chosen.
+pub(crate) fn added_field_limitations(policy: &NamePolicy) -> Vec<String> {
+    if !policy.rules.is_empty() {
+        return Vec::new();
+    }
+    let describe =
+        |field: AddedField| field.static_limitation().unwrap_or_else(|| format!("{}: {NEEDS_MCDNS}", field.path()));
+    policy.added_fields().into_iter().map(describe).collect()
 }
 
 impl Method {

@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, iter};
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_txt, rdata_target};
 use mcdns_model::collections::{CollectBTree as _, SortedMap};
-use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, WantedName, level};
+use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, level};
 use mcdns_publish::{
     Applied, ApplyReport, Batch, Capabilities, Drift, Outcome, PublishError, Publisher, RoutedName, Translation,
     Unpublishable, apply_changes, lease::LeaseStore, limits::ZoneLimits,
@@ -239,25 +239,13 @@ impl Publisher for Flattening {
         self.0.capabilities()
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        Ok(self.translate_routed(&wanted.clone().into())?.group)
-    }
-
-    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
-        let Translation { group, ignored } = self.0.translate_routed(name)?;
+    fn translate(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        let Translation { group, ignored } = self.0.translate(name, existing)?;
         Ok(Translation { group: Fallback::of(&name.wanted.apex, &group).map_or(group, |one| one.cname), ignored })
     }
 
-    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
-        self.0.prepare(apex, wanted)
-    }
-
-    fn prepare_routed<'a>(
-        &'a self,
-        apex: &'a OwnerName,
-        names: &'a [RoutedName],
-    ) -> BoxFuture<'a, Result<(), PublishError>> {
-        self.0.prepare_routed(apex, names)
+    fn prepare<'a>(&'a self, apex: &'a OwnerName, names: &'a [RoutedName]) -> BoxFuture<'a, Result<(), PublishError>> {
+        self.0.prepare(apex, names)
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

@@ -50,7 +50,7 @@ use mcdns_model::{
     check::said,
     collections::{CollectBTree as _, SortedMap},
 };
-use mcdns_plan::{CurrentZone, Group, ManagerId, RecordSet, WantedName};
+use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, RecordSet};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, SettingError, Translation,
     Unpublishable, lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
@@ -253,24 +253,11 @@ impl Publisher for Webhook {
         &self.capabilities
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        Ok(self.translate_name(&wanted.clone().into())?.group)
-    }
-
-    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
+    fn translate(&self, name: &RoutedName, _: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
         self.translate_name(name)
     }
 
-    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
-        let names: Vec<RoutedName> = wanted.iter().cloned().map(RoutedName::from).collect();
-        Box::pin(async move { self.prepare_routed(apex, &names).await })
-    }
-
-    fn prepare_routed<'a>(
-        &'a self,
-        _: &'a OwnerName,
-        names: &'a [RoutedName],
-    ) -> BoxFuture<'a, Result<(), PublishError>> {
+    fn prepare<'a>(&'a self, _: &'a OwnerName, names: &'a [RoutedName]) -> BoxFuture<'a, Result<(), PublishError>> {
         Box::pin(async { self.reset_on_failure(self.adjust(names).await) })
     }
 

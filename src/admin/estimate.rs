@@ -12,8 +12,7 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{
-    Engine, NameAnnotations, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator,
-    UnknownLocation,
+    Engine, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation,
 };
 use mcdns_model::{
     check::OneLine,
@@ -24,9 +23,7 @@ use mcdns_plan::{
     Content, CurrentName, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Urgency, active_targets,
     level, plan, type_family, urgencies,
 };
-use mcdns_publish::{
-    AnnotatedNames, AnnotationsAtName, Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName,
-};
+use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
 use mcdns_runtime::plural;
 
 /// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
@@ -39,13 +36,6 @@ struct ZoneChanges<'a> {
     /// The global names and discovered host names that the provider fails over by itself, so that their clients do not
     /// wait for mcdns.
     automatic: &'a BTreeSet<OwnerName>,
-}
-
-/// A desired name with its provider annotations.
-#[derive(PartialEq)]
-struct DesiredName {
-    name: RoutedName,
-    annotations: Option<NameAnnotations>,
 }
 
 /// Estimates the plans of these publishers. Held changes do not count.
@@ -81,15 +71,8 @@ pub(crate) fn simulate(
         let publisher = &*destination.publisher;
         let after = wanted_names(simulator.engine(), views, destination, apex);
         let view = views.engine(simulator.engine(), publisher.name());
-        let translate = |DesiredName { name, annotations }: &DesiredName| {
-            let translation =
-                match publisher.annotation_router().zip(annotations.as_ref().filter(|one| !one.is_steered)) {
-                    Some((router, annotations)) => {
-                        router.translate_annotated(name, AnnotationsAtName::new(annotations, false))
-                    }
-                    None => publisher.translate_routed(name),
-                };
-            let mut group = translation.ok()?.group;
+        let translate = |name: &RoutedName| {
+            let mut group = publisher.translate(name, None).ok()?.group;
             if view?.allows_no_endpoints(&name.wanted.owner) {
                 group.ignore_target_health(apex);
             }
@@ -136,17 +119,16 @@ fn wanted_names(
     views: &PublisherViews,
     destination: &Destination,
     apex: &OwnerName,
-) -> SortedMap<OwnerName, DesiredName> {
+) -> SortedMap<OwnerName, RoutedName> {
     let capabilities = destination.publisher.capabilities();
     let Some(view) = views.engine(engine, destination.publisher.name()) else { return SortedMap::new() };
     let omitted = views.omitted(destination.publisher.name());
-    let AnnotatedNames { names, mut annotations } =
-        NamesToPublish(&view, destination.empty_levels, omitted).annotated(apex, None).unwrap_or_default();
+    let names = NamesToPublish(&view, destination.empty_levels, omitted).routed(apex, None).unwrap_or_default();
     let names = names.into_iter().filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
+        name.restrict_to(&*destination.publisher);
         name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
         let wanted = capabilities.fit(name.wanted).ok()??;
-        let annotations = annotations.remove(&wanted.owner);
-        Some((wanted.owner.clone(), DesiredName { name: RoutedName { wanted, ..name }, annotations }))
+        Some((wanted.owner.clone(), RoutedName { wanted, ..name }))
     });
     names.collect()
 }

@@ -28,7 +28,7 @@ use thiserror::Error;
 use crate::Publisher;
 
 pub use cases::{CASES, Case};
-pub use harness::{Wishes, wish};
+pub use harness::{Wishes, stored_form, wish};
 pub use random::random_zone;
 pub use routed::RoutedRecords;
 pub use sites::TestSite;

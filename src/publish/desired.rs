@@ -9,12 +9,10 @@
 //! A *level* is the global, regional or availability zone name of a service. A level without addresses normally falls
 //! back to the next wider one with a CNAME.
 
-mod added_fields;
 mod aliases;
 mod child_zones;
 mod delegations;
 mod fallbacks;
-mod fetch;
 mod frozen;
 mod handover;
 mod name_servers;
@@ -49,8 +47,7 @@ use self::{
     translation::translate,
 };
 use crate::{
-    AnnotatedNames, Cause, Quarantined, RatedLimitation, RoutedName, WantedSource,
-    annotations::AnnotationsByName,
+    Cause, Quarantined, RatedLimitation, RoutedName, WantedSource,
     config::ZoneConfig,
     lease::{ZoneLease, record_name},
     notices::{Notice, NoticesByName},
@@ -58,6 +55,7 @@ use crate::{
     records::is_in_any_zone,
 };
 
+pub use self::other_writers::has_foreign_records;
 pub(crate) use self::{
     child_zones::ProviderServers,
     delegations::Delegations,
@@ -111,7 +109,6 @@ pub(crate) struct DesiredRecords {
 pub(crate) struct Draft<'a> {
     inputs: Inputs<'a>,
     wanted: Vec<RoutedName>,
-    annotations: AnnotationsByName,
     desired: DesiredRecords,
     /// Records for names that cannot be computed from complete data: the published records, minus the targets that this
     /// site knows should no longer be used. They override the desired records of those names.
@@ -122,7 +119,7 @@ pub(crate) struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     /// Fetches the desired names with `wanted`.
-    pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<AnnotatedNames>) -> Self {
+    pub(crate) fn new(inputs: Inputs<'a>, wanted: impl FnOnce() -> Option<Vec<RoutedName>>) -> Self {
         let Inputs { zone, source, names, current, lease, last_skipped, with_health_checks, .. } = inputs;
         // Check for completeness before fetching the names. In the other order, the source could become complete in
         // between, and a partial list would be taken as complete.
@@ -134,10 +131,13 @@ impl<'a> Draft<'a> {
             ..DesiredRecords::default()
         };
         let mut wanted = wanted.unwrap_or_default();
+        if zone.publisher.annotation_router().is_none() {
+            wanted.iter_mut().for_each(|name| name.annotations = None);
+        }
         let may_delete = zone.options.policy == Policy::Sync && incomplete.is_none() && restrictions.is_none();
-        desired.omitted_levels = keep_omitted(inputs, may_delete, &mut wanted.names);
-        resolve_blocked_targets(zone, &mut wanted.names, current);
-        flatten_blocked_fallbacks(zone, source, &mut wanted.names, current, &mut desired);
+        desired.omitted_levels = keep_omitted(inputs, may_delete, &mut wanted);
+        resolve_blocked_targets(zone, &mut wanted, current);
+        flatten_blocked_fallbacks(zone, source, &mut wanted, current, &mut desired);
         desired.related.extend(names.into_iter().flat_map(|names| skipped_levels(zone, last_skipped, names)));
         let known =
             if incomplete.is_some() && desired.zone_known { source.known_targets(names) } else { BTreeMap::new() };
@@ -145,12 +145,11 @@ impl<'a> Draft<'a> {
             .as_mut()
             .map(|restrictions| restrictions.restrict_names(zone, source, names, &mut wanted, &known, current));
         let routed = keep_unread_addresses(zone, &mut wanted, &known, current);
-        let AnnotatedNames { names: mut wanted, annotations } = wanted;
         for policy in wanted.iter_mut().filter(|_| !with_health_checks).filter_map(|name| name.policy.as_mut()) {
             Arc::make_mut(policy).check = None;
         }
         let reduced = routed.into_iter().chain(reduced.into_iter().flatten()).collect_btree();
-        Self { inputs, wanted, annotations, desired, reduced, incomplete, restrictions }
+        Self { inputs, wanted, desired, reduced, incomplete, restrictions }
     }
 
     /// Removes the names of these child zones.
@@ -201,9 +200,9 @@ impl<'a> Draft<'a> {
     /// Returns the plan. It still includes changes that the provider has recently refused, and those that the deletion
     /// guard will hold.
     pub(crate) fn finish(self) -> (Plan, DesiredRecords) {
-        let Self { inputs, wanted, annotations, mut desired, reduced, incomplete, restrictions } = self;
+        let Self { inputs, wanted, mut desired, reduced, incomplete, restrictions } = self;
         let Inputs { zone, source, names, current, .. } = inputs;
-        translate(inputs, wanted, &annotations, &mut desired);
+        translate(inputs, wanted, &mut desired);
         desired.records.extend(reduced.into_iter().map(|(owner, records)| {
             let records = with_strict_sets(inputs, &owner, records);
             (owner, records)
@@ -327,7 +326,7 @@ mod tests {
             refused: &BTreeMap::new(),
             with_health_checks: true,
         };
-        let mut draft = Draft::new(inputs, || source.annotated_names(&zone.apex, None));
+        let mut draft = Draft::new(inputs, || source.routed_names(&zone.apex, None));
         draft.exclude(&[&name("child")]);
         draft.fit(SortedMap::new());
         let (plan, desired) = draft.finish();

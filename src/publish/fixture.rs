@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet, WantedName};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet};
 
 use crate::{
-    ApplyReport, Batch, Capabilities, PublishError, Publisher, Scope, Unpublishable,
+    ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Scope, Translation, Unpublishable,
     cache::ProviderCache,
     config::ZoneConfig,
     quarantine::Quarantine,
@@ -30,8 +30,8 @@ impl Publisher for Offline {
         &self.0
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets))
+    fn translate(&self, name: &RoutedName, _: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        name.translate_plain(|wanted| Ok(Group::of_rrsets(wanted.owner.clone(), &wanted.rrsets)))
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

@@ -8,10 +8,8 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, Rrset};
-use mcdns_engine::{ChangedNames, RoutedRule};
-use mcdns_model::{
-    NamespacedName, check::shorten, collections::SortedMap, site::SiteName, steering::Target, traffic::AddedField,
-};
+use mcdns_engine::ChangedNames;
+use mcdns_model::{NamespacedName, check::shorten, collections::SortedMap, site::SiteName, steering::Target};
 use mcdns_plan::{CurrentHold, Plan, SkipReason, WantedName};
 use tokio::{
     sync::{Notify, oneshot, watch},
@@ -19,7 +17,7 @@ use tokio::{
 };
 
 use crate::{
-    AnnotatedNames, Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
+    Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
     delegation::{Cuts, Delegation},
     guard::HeldTeams,
     lag::{Lag, LagTracker},
@@ -259,10 +257,6 @@ impl WantedSource for SourceWithCauses {
         self.source.routed_names(apex, owners)
     }
 
-    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
-        self.source.annotated_names(apex, owners)
-    }
-
     fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
         self.source.oldest_targets(owners)
     }
@@ -305,14 +299,6 @@ impl WantedSource for SourceWithCauses {
 
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         self.source.policies_newer_than(version, policies)
-    }
-
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
-        self.source.client_rules(owners)
-    }
-
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
-        self.source.added_fields(policies)
     }
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {

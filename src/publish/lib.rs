@@ -12,17 +12,15 @@
 //! A change is *held* if it is part of a mass deletion that an operator must confirm, and *quarantined* if the provider
 //! has refused it.
 //!
-//! To add a provider, copy `providers/memory`, add it to `src/config/provider.rs`, and follow the compiler. Read the hidden
+//! To add a provider, copy `providers/memory`, add it to `src/config/provider.rs`, and follow the compiler. Read the optional
 //! methods of [`Publisher`] too.
 
-mod annotations;
 mod apply;
 mod budget;
 mod cache;
 mod capabilities;
 mod cause;
 mod change_log;
-mod client_rules;
 mod config;
 mod conflicts;
 mod conformance;
@@ -52,6 +50,7 @@ mod records;
 mod report;
 mod review;
 mod routed;
+mod routers;
 mod scheduler;
 mod section;
 mod source;
@@ -60,13 +59,12 @@ pub mod usage;
 mod views;
 mod zone;
 
-pub use annotations::{AnnotatedNames, AnnotationRouter, AnnotationsAtName};
 pub use apply::{Applied, apply_changes};
 pub use budget::Budget;
 pub use capabilities::{Capabilities, Unpublishable};
 pub use cause::Cause;
-pub use client_rules::{ClientRouter, RulesAtName};
 pub use conflicts::conflicts;
+pub use desired::has_foreign_records;
 pub use destination::{Destination, Neighbour};
 pub use driver::start;
 pub use error::{PublishError, Retry};
@@ -87,6 +85,7 @@ pub use quarantine::Quarantined;
 pub use records::address_rrsets;
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
 pub use routed::{RoutedName, Translation};
+pub use routers::{AnnotationRouter, ClientRouter};
 pub use section::{Overlap, SettingError, parse_section};
 pub use source::WantedSource;
 pub use step::{Scope, Step};

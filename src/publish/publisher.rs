@@ -9,8 +9,8 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::OwnerName;
-use mcdns_model::{collections::CollectBTree as _, traffic::AddedField};
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet, WantedName};
+use mcdns_model::{check::Severity, collections::CollectBTree as _, traffic::AddedField};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet};
 
 use crate::{
     Budget, Capabilities, Leadership, NameLookups, PublishError, RoutedName, Translation, Unpublishable,
@@ -41,42 +41,31 @@ pub trait Publisher: Send + Sync + 'static {
     /// The record types and features that the provider supports.
     fn capabilities(&self) -> &Capabilities;
 
-    /// Converts a name to the form in which the provider stores it. It must be cheap and do no I/O. After an error, the
-    /// existing records stay. [`Capabilities::fit`] has already removed unsupported records from `wanted`.
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable>;
+    /// Converts a name to the form in which the provider stores it. `existing` is what the provider has there.
+    ///
+    /// It must be cheap and do no I/O. [`Capabilities::fit`] has already removed unsupported records. After an error,
+    /// the loop calls it again with fewer types, and the existing records of the others stay. A provider without
+    /// routing calls [`RoutedName::translate_plain`].
+    fn translate(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Result<Translation, Unpublishable>;
 
     /// Fetches the provider's normalized form of these names, if it cannot be computed locally, for
     /// [`translate`](Self::translate) to return. Called before planning, with names that fit the capabilities. Names
     /// that were not prepared must still translate.
-    fn prepare<'a>(&'a self, apex: &'a OwnerName, wanted: &'a [WantedName]) -> BoxFuture<'a, Result<(), PublishError>> {
-        let _ = (apex, wanted);
+    fn prepare<'a>(&'a self, apex: &'a OwnerName, names: &'a [RoutedName]) -> BoxFuture<'a, Result<(), PublishError>> {
+        let _ = (apex, names);
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Like [`translate`](Self::translate), for a name with its routed sets. The loop calls this; after an error it
-    /// calls it again with fewer types. By default, the plain RRsets are published and the routing is reported as
-    /// ignored.
-    fn translate_routed(&self, name: &RoutedName) -> Result<Translation, Unpublishable> {
-        Ok(Translation { ignored: name.flattened()?, group: self.translate(&name.wanted)? })
+    /// What [`translate`](Self::translate) leaves out of a name's policy, each as `FIELD: what happens instead`. By
+    /// default, plain records with the pools that mcdns has chosen are published.
+    fn limitations(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Vec<(String, Severity)> {
+        let _ = existing;
+        let Some(policy) = &name.policy else { return Vec::new() };
+        let of_fields = policy.added_fields().into_iter().filter_map(AddedField::static_limitation);
+        of_fields.chain(policy.spec.selection_limitation()).map(|message| (message, Severity::Warning)).collect()
     }
 
-    /// What [`translate_routed`](Self::translate_routed) leaves out of a name's policy, each as
-    /// `FIELD: what happens instead`. By default, plain records with the pools that mcdns has chosen are published.
-    fn limitations(&self, name: &RoutedName) -> Vec<String> {
-        name.policy.iter().filter_map(|policy| policy.spec.selection_limitation()).collect()
-    }
-
-    /// Like [`limitations`](Self::limitations), for a newer TrafficPolicy field that the spec in a [`RoutedName`]
-    /// lacks, such as `spec.failover.failback`.
-    ///
-    /// A name with such a field is translated with only the pools that mcdns has chosen. By default, a limitation is
-    /// reported only if the field's effect varies by query.
-    fn added_field_limitation(&self, field: AddedField) -> Option<String> {
-        field.static_limitation()
-    }
-
-    /// Set if the provider can publish client rules. Otherwise it is asked for their
-    /// [limitation](Self::added_field_limitation).
+    /// Set if the provider can publish client rules. Otherwise it gets the pools of all clients.
     fn client_router(&self) -> Option<&dyn crate::ClientRouter> {
         None
     }
@@ -89,17 +78,6 @@ pub trait Publisher: Send + Sync + 'static {
     /// After targets were removed from a group, removes the alias sets that pointed at the removed sets.
     fn without_dangling_sets(&self, group: Group) -> Group {
         group
-    }
-
-    /// Like [`prepare`](Self::prepare), for [`translate_routed`](Self::translate_routed).
-    fn prepare_routed<'a>(
-        &'a self,
-        apex: &'a OwnerName,
-        names: &'a [RoutedName],
-    ) -> BoxFuture<'a, Result<(), PublishError>> {
-        let plain = names.iter().map(|name| &name.wanted).filter(|wanted| !wanted.rrsets.is_empty());
-        let plain: Vec<WantedName> = plain.cloned().collect();
-        Box::pin(async move { self.prepare(apex, &plain).await })
     }
 
     /// Set if [`prepare`](Self::prepare) leaves lookups for later.

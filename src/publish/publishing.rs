@@ -17,21 +17,20 @@ use std::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use mcdns_dns::{OwnerName, Rrset, Ttl};
-use mcdns_engine::{DrainedNames, EmptyLevels, Engine, RoutedRule, ServedView, Update};
+use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
 use mcdns_model::{
-    NamespacedName, RecordId,
+    RecordId,
     check::Diagnostic,
-    collections::{CollectBTree as _, SortedMap, SortedSet},
+    collections::{CollectBTree as _, SortedSet},
     site::SiteName,
     steering::Target,
-    traffic::AddedField,
 };
 use mcdns_plan::{CurrentHold, GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    AnnotatedNames, Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone,
-    Publisher, PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
+    Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
+    PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::{Delegation, written_zones},
     lease::{LeaseStatus, SiteView},
     levels::{OmittedLevels, repair_fallback},
@@ -136,14 +135,6 @@ impl NamesToPublish<'_> {
         Some(self.with_routing(owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?))
     }
 
-    /// Like [`Self::routed`], with the provider annotations of external-dns.
-    pub fn annotated(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
-        let names = self.routed(apex, owners)?;
-        let of_records = names.iter().filter(|name| name.wanted.record.is_some()).map(|name| &name.wanted.owner);
-        let annotations = of_records.filter_map(|owner| Some((owner.clone(), self.0.annotations_at(owner)?))).collect();
-        Some(AnnotatedNames { names, annotations })
-    }
-
     /// See [`WantedSource::oldest_targets`].
     pub fn oldest_targets(self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
         owners
@@ -177,7 +168,9 @@ impl NamesToPublish<'_> {
             for set in &mut routed {
                 self.2.redirect(self.0, &wanted.apex, &mut set.rrset);
             }
-            RoutedName { routed, policy: policies.remove(&wanted.owner).map(Arc::new), wanted }
+            let policy = policies.remove(&wanted.owner).map(Arc::new);
+            let annotations = if wanted.record.is_some() { self.0.annotations_at(&wanted.owner) } else { None };
+            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new) }
         };
         names.into_iter().map(with_routing).collect()
     }
@@ -207,10 +200,6 @@ impl WantedSource for EngineSource {
         self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).routed(apex, owners))?
     }
 
-    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).annotated(apex, owners))?
-    }
-
     fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
         self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).oldest_targets(owners))
             .unwrap_or_default()
@@ -223,14 +212,6 @@ impl WantedSource for EngineSource {
 
     fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
         self.read(|view| Delegation::of(view, zone, None))?
-    }
-
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
-        self.read(|view| view.client_rules(owners)).unwrap_or_default()
-    }
-
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
-        self.read(|view| view.added_fields(policies)).unwrap_or_default()
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {

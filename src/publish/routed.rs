@@ -6,16 +6,17 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{RecordType, Rrset, rdata_target};
-use mcdns_engine::NamePolicy;
+use mcdns_engine::{NameAnnotations, NamePolicy};
 use mcdns_model::{
     Routing,
     check::shorten,
     collections::{CollectBTree as _, StableSort as _},
     steering::ClusterTarget,
+    traffic::AddedField,
 };
 use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, WantedName, type_family};
 
-use crate::{Capabilities, Unpublishable, records::address_rdata};
+use crate::{Capabilities, Publisher, Unpublishable, records::address_rdata};
 
 /// A desired name with its routed sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +27,8 @@ pub struct RoutedName {
     pub routed: Vec<RoutedSet>,
     /// The TrafficPolicy behind the addresses. Providers with routing may publish it instead of the address RRsets.
     pub policy: Option<Arc<NamePolicy>>,
+    /// The provider annotations of external-dns. Only an [`AnnotationRouter`](crate::AnnotationRouter) gets them.
+    pub annotations: Option<Arc<NameAnnotations>>,
 }
 
 /// A name in a provider's form.
@@ -39,7 +42,7 @@ pub struct Translation {
 
 impl From<WantedName> for RoutedName {
     fn from(wanted: WantedName) -> Self {
-        Self { wanted, routed: Vec::new(), policy: None }
+        Self { wanted, routed: Vec::new(), policy: None, annotations: None }
     }
 }
 
@@ -53,6 +56,35 @@ impl RoutedName {
     /// True if the name has no records.
     pub fn is_empty(&self) -> bool {
         self.wanted.rrsets.is_empty() && self.routed.is_empty()
+    }
+
+    /// The annotations, unless a TrafficPolicy steers the name instead.
+    pub fn routing_annotations(&self) -> Option<&NameAnnotations> {
+        self.annotations.as_deref().filter(|annotations| !annotations.is_steered)
+    }
+
+    /// Removes the standbys, the check and the client rules of a policy that the publisher cannot follow.
+    ///
+    /// A provider that failed over by itself would ignore a field such as `failback: Manual`. So it gets only the pools
+    /// that mcdns has chosen.
+    pub fn restrict_to(&mut self, publisher: &dyn Publisher) {
+        let Some(policy) = &mut self.policy else { return };
+        let is_followed = |field: &AddedField| *field == AddedField::ClientRules && publisher.client_router().is_some();
+        if !policy.added_fields().iter().all(is_followed) {
+            let policy = Arc::make_mut(policy);
+            policy.check = None;
+            policy.healthy.clone_from(&policy.active);
+            policy.candidates.clone_from(&policy.active);
+            policy.rules.clear();
+        }
+    }
+
+    /// Translates the name for a provider without routing. `convert` gives the stored form of the plain records.
+    pub fn translate_plain(
+        &self,
+        convert: impl FnOnce(&WantedName) -> Result<Group, Unpublishable>,
+    ) -> Result<Translation, Unpublishable> {
+        Ok(Translation { ignored: self.flattened()?, group: convert(&self.wanted)? })
     }
 
     /// The name with only the RRsets that no routed set replaces.
@@ -96,7 +128,7 @@ impl RoutedName {
     }
 
     /// Describes the properties that a provider without routing ignores.
-    pub(crate) fn flattened(&self) -> Result<Vec<String>, Unpublishable> {
+    fn flattened(&self) -> Result<Vec<String>, Unpublishable> {
         let mut ignored = BTreeSet::new();
         for set in &self.routed {
             let family = type_family(set.record_type);
@@ -118,7 +150,12 @@ impl RoutedName {
             return Err(Unpublishable(format!("type {} is not supported there", set.record_type)));
         }
         let wanted = capabilities.fit(self.wanted.clone())?.unwrap_or_else(|| self.filtered(|_| false).wanted);
-        Ok(Self { wanted, routed: self.routed.clone(), policy: self.policy.clone() })
+        Ok(Self {
+            wanted,
+            routed: self.routed.clone(),
+            policy: self.policy.clone(),
+            annotations: self.annotations.clone(),
+        })
     }
 
     pub(crate) fn filtered(&self, keep: impl Fn(RecordType) -> bool) -> Self {

@@ -9,11 +9,10 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, Rrset};
-use mcdns_engine::RoutedRule;
-use mcdns_model::{NamespacedName, collections::SortedMap, steering::Target, traffic::AddedField};
+use mcdns_model::{NamespacedName, collections::SortedMap, steering::Target};
 use mcdns_plan::WantedName;
 
-use crate::{AnnotatedNames, Cause, RoutedName, delegation::Delegation};
+use crate::{Cause, RoutedName, delegation::Delegation};
 
 /// The source of a zone's desired records. It is queried again for every plan.
 pub trait WantedSource: Send + Sync + 'static {
@@ -35,11 +34,6 @@ pub trait WantedSource: Send + Sync + 'static {
     fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
         Some(names.into_iter().map(RoutedName::from).collect())
-    }
-
-    /// Like [`WantedSource::routed_names`], with the provider annotations of external-dns.
-    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
-        self.routed_names(apex, owners).map(AnnotatedNames::from)
     }
 
     /// Takes CNAMEs as pairs of name and target, and returns the names whose addresses would not follow that target.
@@ -111,19 +105,6 @@ pub trait WantedSource: Send + Sync + 'static {
     fn policies_newer_than(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let _ = (version, policies);
         BTreeSet::new()
-    }
-
-    /// The fields of these policies that route traffic, but are too new for the spec in a [`RoutedName`], such as
-    /// `spec.failover.failback`.
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
-        let _ = policies;
-        SortedMap::new()
-    }
-
-    /// The client rules at those of `owners` that have any.
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
-        let _ = owners;
-        SortedMap::new()
     }
 
     /// The delegation of a zone; `None` if the zone is not served.

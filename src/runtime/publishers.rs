@@ -18,18 +18,17 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, Rrset};
-use mcdns_engine::{EmptyLevels, Engine, RoutedRule, ServedView};
+use mcdns_engine::{EmptyLevels, Engine, ServedView};
 use mcdns_model::{
     NamespacedName, ObjectRef, Resource, ResourceKind,
     check::Diagnostic,
     collections::{CollectBTree as _, SortedMap},
     steering::Target,
-    traffic::AddedField,
 };
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
-    AnnotatedNames, Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges,
-    RoutedName, Timing, WantedSource, ZoneReport,
+    Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
+    Timing, WantedSource, ZoneReport,
     delegation::Delegation,
     lease::{SiteView, ZoneLease},
 };
@@ -316,11 +315,6 @@ impl WantedSource for DesiredNames {
         self.select(move |names| names.routed(&apex, owners.as_ref()))?
     }
 
-    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
-        let (apex, owners) = (apex.clone(), owners.cloned());
-        self.select(move |names| names.annotated(&apex, owners.as_ref()))?
-    }
-
     fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
         self.select(move |names| names.oldest_targets(owners)).unwrap_or_default()
     }
@@ -366,14 +360,6 @@ impl WantedSource for DesiredNames {
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
         let owner = owner.clone();
         self.read(move |view| view.failed_targets(&owner)).unwrap_or_default()
-    }
-
-    fn client_rules(&self, owners: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
-        self.read(move |view| view.client_rules(owners)).unwrap_or_default()
-    }
-
-    fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
-        self.read(move |view| view.added_fields(policies)).unwrap_or_default()
     }
 
     fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

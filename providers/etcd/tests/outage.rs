@@ -15,7 +15,7 @@ use mcdns_etcd::Etcd;
 use mcdns_plan::{Change, GuardOptions, ManagerId, PlanOptions, WantedName};
 use mcdns_publish::{
     Batch, Outcome, PublishError, PublishedZone, Publisher, ReadName, Timing, WantedSource, ZoneHandle, ZoneReport,
-    battery::{TestSite, Wishes, wish},
+    battery::{TestSite, Wishes, stored_form, wish},
     start,
 };
 use serde_json::{Value, json};
@@ -364,7 +364,7 @@ async fn a_lost_response_is_an_error_and_a_stale_change_has_no_effect() {
     let proxy = Proxy::grpc(server.address());
     let etcd = Etcd::new("etcd", &[apex()], &manager(), &plain(&proxy.url())).expect("settings");
     etcd.read(&apex()).await.expect("a successful read");
-    let group = |line: &str| etcd.translate(&wish(&apex(), line).expect("a valid record")).expect("a group");
+    let group = |line: &str| stored_form(&etcd, &wish(&apex(), line).expect("a valid record")).expect("a group");
     let www = name("www.example.com");
     let create = |line| Change::Create { after: group(line), reason: String::new() };
     proxy.fail(0, CallFault::Cut(0));

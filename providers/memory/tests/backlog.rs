@@ -14,10 +14,12 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
 use mcdns_model::Timestamp;
-use mcdns_plan::{Change, CurrentZone, Group, GuardOptions, PlanOptions, RateLimit, RecordSet, WantedName};
+use mcdns_plan::{
+    Change, CurrentName, CurrentZone, Group, GuardOptions, PlanOptions, RateLimit, RecordSet, WantedName,
+};
 use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, Outcome, PublishError, PublishedZone, Publisher, ReadName, Reviewed,
-    Scope, Timing, Unpublishable, WantedSource, ZoneHandle, battery::wish, start,
+    RoutedName, Scope, Timing, Translation, Unpublishable, WantedSource, ZoneHandle, battery::wish, start,
 };
 use proptest::{collection::vec, prelude::*};
 use tokio::{
@@ -143,8 +145,8 @@ impl Publisher for Fixture {
         self.memory.capabilities()
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        self.memory.translate(wanted)
+    fn translate(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        self.memory.translate(name, existing)
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

@@ -9,7 +9,7 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::{Change, CurrentZone, Desired, PlanOptions, plan};
 use mcdns_publish::{
     Applied, Leadership, PublishError, Publisher, apply_changes,
-    battery::{TestSite, Wishes, wish},
+    battery::{TestSite, Wishes, stored_form, wish},
     lease::record_name,
 };
 use rstest::rstest;
@@ -36,7 +36,7 @@ impl Writer {
 
     fn plan(&self, lines: &[&str]) -> Vec<Change> {
         let desired = Wishes::of(&self.apex, lines).unwrap().0.into_iter().map(|(owner, wanted)| {
-            (owner, Desired::Group { group: self.publisher.translate(&wanted).unwrap(), reason: String::new() })
+            (owner, Desired::Group { group: stored_form(&*self.publisher, &wanted).unwrap(), reason: String::new() })
         });
         plan("primary", &self.apex, &self.current, &desired.collect(), PlanOptions::default()).changes
     }
@@ -83,7 +83,7 @@ async fn a_signed_zone_accepts_every_kind_of_change(#[values(Kind::Bind, Kind::K
         writer.publish(lines).await;
     }
     let too_long = wish(&writer.apex, &format!("{long} / {}", vec!["y".repeat(255); 9].join(" "))).unwrap();
-    assert!(writer.publisher.translate(&too_long).is_err());
+    assert!(stored_form(&*writer.publisher, &too_long).is_err());
 }
 
 #[rstest]

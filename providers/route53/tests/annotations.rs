@@ -16,7 +16,7 @@ use mcdns_model::{
     steering::Target,
 };
 use mcdns_plan::{GuardOptions, Plan, PlanOptions, Urgency, WantedName, to_text, urgencies};
-use mcdns_publish::{AnnotatedNames, EngineSource, PublishedZone, Scope, Timing, WantedSource, battery::TestSite};
+use mcdns_publish::{EngineSource, PublishedZone, RoutedName, Scope, Timing, WantedSource, battery::TestSite};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{RecordSet, Routing};
@@ -153,8 +153,8 @@ impl WantedSource for IncompleteSource {
         self.source.wanted_name(apex, owner)
     }
 
-    fn annotated_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<AnnotatedNames> {
-        self.source.annotated_names(apex, owners)
+    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.source.routed_names(apex, owners)
     }
 
     fn incomplete(&self) -> Option<String> {

@@ -10,7 +10,8 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_plan::{Change, Group, GuardOptions, PlanOptions, WantedName};
 use mcdns_publish::{
-    Batch, Leadership, Outcome, PublishError, PublishedZone, Scope, WantedSource, ZoneReport, battery::Wishes,
+    Batch, Leadership, Outcome, PublishError, PublishedZone, Scope, WantedSource, ZoneReport,
+    battery::{Wishes, stored_form},
 };
 use rstest::rstest;
 use serde_json::json;
@@ -32,7 +33,7 @@ pub(crate) fn many(count: usize) -> Wishes {
 fn batch(fixture: &Fixture, names: &Wishes, leadership: Arc<dyn Leadership>) -> Batch {
     let publisher = fixture.publisher(&json!({}));
     let create = |wanted: &mcdns_plan::WantedName| Change::Create {
-        after: publisher.translate(wanted).expect("publishable"),
+        after: stored_form(publisher.as_ref(), wanted).expect("publishable"),
         reason: String::new(),
     };
     let changes = names.0.values().map(create).collect();

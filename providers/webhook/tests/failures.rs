@@ -7,7 +7,7 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::{Change, Group, PlanOptions};
 use mcdns_publish::{
     Batch, Leadership, Outcome, PublishError, PublishedZone, Publisher, Scope,
-    battery::{Wishes, wish},
+    battery::{Wishes, stored_form, wish},
 };
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -158,7 +158,7 @@ async fn names_outside_the_domain_filter_are_not_sent() {
     provider.set_filter(json!({"include": ["sub.example.com"]}));
     let publisher = publisher(&json!({"url": provider.url()}));
     assert_eq!(publisher.zones().await, Ok(vec![apex()]));
-    let name = |line| publisher.translate(&wish(&apex(), line).expect("a valid record"));
+    let name = |line| stored_form(&*publisher, &wish(&apex(), line).expect("a valid record"));
     assert!(name("www.sub 60 A 192.0.2.1").is_ok());
     let why = name("www 60 A 192.0.2.1").expect_err("it is outside");
     assert!(why.0.contains("it accepts sub.example.com"), "{why}");

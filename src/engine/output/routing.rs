@@ -45,6 +45,15 @@ pub struct NamePolicy {
     pub healthy: Vec<RoutedPool>,
     /// The pools whether or not they pass, for a provider that runs the check itself.
     pub candidates: Vec<RoutedPool>,
+    /// The client rules with their pools. Empty at a level.
+    pub rules: Vec<RoutedRule>,
+}
+
+impl NamePolicy {
+    /// Returns the fields that only some providers can follow. None applies at a level.
+    pub fn added_fields(&self) -> Vec<AddedField> {
+        if self.is_level { Vec::new() } else { self.spec.added_fields() }
+    }
 }
 
 /// A client rule as it applies at one name, for a provider that can route by geolocation.
@@ -61,7 +70,7 @@ pub struct RoutedRule {
     pub candidates: Vec<RoutedPool>,
 }
 
-/// The two decisions that publishers follow, for all pools of a record or for those of one client rule.
+/// The two decisions that publishers follow, for the pools of one client rule.
 struct PublishedDecisions {
     /// The decision with the leader's health check verdicts.
     checked: Decision,
@@ -155,14 +164,21 @@ impl ServedView<'_> {
                 // A provider must not fail over by itself to objects with another kind of routing.
                 let with_standbys = !has_record_sets;
                 let candidates = if has_record_sets { published } else { &unchecked_decision };
+                let is_level = matches!(coverage, Coverage::Level { .. });
+                let rules = if is_level {
+                    Vec::new()
+                } else {
+                    self.routed_rules(record, &evaluation, &unchecked_decision, coverage, ready)
+                };
                 let policy = NamePolicy {
                     source: source.clone(),
                     spec: spec.clone(),
                     check: evaluation.check.clone(),
-                    is_level: matches!(coverage, Coverage::Level { .. }),
+                    is_level,
                     active: evaluation.general.routed_pools(published, coverage, ready, false),
                     healthy: evaluation.general.routed_pools(published, coverage, ready, with_standbys),
                     candidates: evaluation.general.routed_pools(candidates, coverage, ready, with_standbys),
+                    rules,
                 };
                 policies.insert(owner.clone(), policy);
             }
@@ -170,52 +186,39 @@ impl ServedView<'_> {
         policies
     }
 
-    /// Returns the client rules at each of these global names and hosts.
-    pub fn client_rules(&self, names: BTreeSet<OwnerName>) -> SortedMap<OwnerName, Vec<RoutedRule>> {
-        let mut all = SortedMap::<OwnerName, Vec<RoutedRule>>::new();
-        for (record, names) in &self.by_record(names) {
-            let Some((evaluation, coverages)) = self.evaluate_with_coverage(record) else { continue };
-            let ready = self.layer.tracked().get(record).map_or(&evaluation.general.ready, |tracked| &tracked.damped);
-            let withdrawn = self.withdrawn_drains(record, &evaluation);
-            let general = PublishedDecisions {
-                checked: evaluation.published.clone(),
-                unchecked: self.unchecked_decision(record, &evaluation),
+    /// Returns the client rules of a record at a global name or a host name. `unchecked` is the record's decision as
+    /// if every failing address passed.
+    fn routed_rules(
+        &self,
+        record: &RecordId,
+        evaluation: &Evaluation,
+        unchecked: &Decision,
+        coverage: &Coverage,
+        ready: &SortedMap<ClusterName, ReadyEndpoints>,
+    ) -> Vec<RoutedRule> {
+        let checked = &evaluation.published;
+        let mut rules = Vec::new();
+        for (rule, one) in evaluation.client_rules() {
+            let withdrawn = self.withdrawn_drains(record, evaluation);
+            let mut own = PublishedDecisions::within(rule, one, &evaluation.published_health, &withdrawn);
+            // These clients get the general answer, so they get no IPv6 if that has none.
+            if leaves(rule, &one.pools, &own.checked, checked) && has_only_ipv4(checked) {
+                own.unchecked.families.retain(|family| family.family == Family::V4);
+            }
+            let pools = |own: &Decision, general: &Decision, with_standbys| {
+                if leaves(rule, &one.pools, own, general) {
+                    return Vec::new();
+                }
+                one.routed_pools(own, coverage, ready, with_standbys)
             };
-            for (rule, one) in evaluation.client_rules() {
-                let mut own = PublishedDecisions::within(rule, one, &evaluation.published_health, &withdrawn);
-                // These clients get the general answer, so they get no IPv6 if that has none.
-                if leaves(rule, &one.pools, &own.checked, &general.checked) && has_only_ipv4(&general.checked) {
-                    own.unchecked.families.retain(|family| family.family == Family::V4);
-                }
-                for (name, coverage) in names.iter().filter_map(|name| coverages.get_key_value(name)) {
-                    let pools = |own: &Decision, general: &Decision, with_standbys| {
-                        if leaves(rule, &one.pools, own, general) {
-                            return Vec::new();
-                        }
-                        one.routed_pools(own, coverage, ready, with_standbys)
-                    };
-                    all.entry(name.clone()).or_default().push(RoutedRule {
-                        rule: rule.clone(),
-                        active: pools(&own.checked, &general.checked, false),
-                        healthy: pools(&own.checked, &general.checked, true),
-                        candidates: pools(&own.unchecked, &general.unchecked, true),
-                    });
-                }
-            }
+            rules.push(RoutedRule {
+                rule: rule.clone(),
+                active: pools(&own.checked, checked, false),
+                healthy: pools(&own.checked, checked, true),
+                candidates: pools(&own.unchecked, unchecked, true),
+            });
         }
-        all
-    }
-
-    /// Returns the [`AddedField`]s of each of these policies. Policies without any are omitted.
-    pub fn added_fields(&self, policies: BTreeSet<NamespacedName>) -> SortedMap<NamespacedName, Vec<AddedField>> {
-        let mut all = SortedMap::new();
-        for name in policies {
-            let fields = self.facts.policy(&name).map(|policy| policy.added_fields()).unwrap_or_default();
-            if !fields.is_empty() {
-                all.insert(name, fields);
-            }
-        }
-        all
+        rules
     }
 
     /// Returns the failed targets of the record that owns a name: those that fail their health check, those that the

@@ -1,4 +1,4 @@
-//! The fields of a TrafficPolicy that some releases lack, and that the spec which publishers receive lacks too.
+//! The fields of a TrafficPolicy that some releases lack.
 //!
 //! A *schema* counts the releases that have added fields since 660c9e76, which has none. Linked sites compare it.
 

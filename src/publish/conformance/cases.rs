@@ -17,6 +17,7 @@ use super::{
         a_successor_publishes_no_older_report, names_like_that_of_the_lease_are_published, only_one_site_publishes,
         the_lease_survives_faults_and_damage, unlinked_and_restored_writers_yield,
     },
+    stored_form,
 };
 use crate::{Batch, Outcome, PublishError, Scope};
 
@@ -158,7 +159,7 @@ async fn txt_values_round_trip(subject: &dyn Subject) -> CaseResult {
     retain_publishable(&writer, &mut desired);
     writer.converge(&desired).await?;
     for (owner, wanted) in &desired.0 {
-        let group = writer.publisher().translate(wanted).map_err(|error| error.to_string())?;
+        let group = stored_form(writer.publisher().as_ref(), wanted).map_err(|error| error.to_string())?;
         let expected: Vec<String> =
             group.sets().iter().flat_map(RecordSet::values).map(|text| format!("TXT {text}")).collect();
         let found = writer.published(owner).await?;
@@ -394,7 +395,8 @@ async fn publishing_recovers_from_a_fault_at_any_call(subject: &dyn Subject) -> 
                 let context = |why| format!("{fault:?} at call {call}, state {index}: {why}");
                 let plan = next.converge(desired).await.map_err(context)?;
                 ensure(plan.skipped.is_empty(), || context(format!("{:?}", plan.skipped)))?;
-                let group = next.publisher().translate(&desired.0[&www]).map_err(|error| error.to_string())?;
+                let group =
+                    stored_form(next.publisher().as_ref(), &desired.0[&www]).map_err(|error| error.to_string())?;
                 let found = next.published(&www).await.map_err(context)?;
                 ensure(found.len() == values(&group), || context(format!("{found:?}")))?;
             }
@@ -442,7 +444,7 @@ async fn a_refused_name_blocks_no_other(subject: &dyn Subject) -> CaseResult {
 async fn a_former_leader_writes_nothing(subject: &dyn Subject) -> CaseResult {
     let (apex, writer) = (subject.apex(), Writer::new(subject, MANAGER)?);
     let wanted = wish(&apex, "www 60 A 192.0.2.1")?;
-    let after = writer.publisher().translate(&wanted).map_err(|error| error.to_string())?;
+    let after = stored_form(writer.publisher().as_ref(), &wanted).map_err(|error| error.to_string())?;
     // This writer is no longer the leader.
     let (leading, leads) = tokio::sync::watch::channel(false);
     let changes = vec![Change::Create { after, reason: String::new() }];
@@ -469,7 +471,8 @@ async fn a_paused_leader_does_not_undo_newer_changes(subject: &dyn Subject) -> C
     let newest = Wishes::of(&apex, &["www 60 A 192.0.2.2"])?;
     new.converge(&newest).await?;
     // The paused leader resumes, and sends the changes that it had planned.
-    let after = old.publisher().translate(&wish(&apex, "www 60 A 192.0.2.3")?).map_err(|error| error.to_string())?;
+    let after = stored_form(old.publisher().as_ref(), &wish(&apex, "www 60 A 192.0.2.3")?)
+        .map_err(|error| error.to_string())?;
     let (leading, leads) = tokio::sync::watch::channel(true);
     for change in [
         Change::Replace { before: before.clone(), after: after.clone(), reason: String::new() },
@@ -494,7 +497,7 @@ fn retain_publishable(writer: &Writer<'_>, desired: &mut Wishes) {
     let publisher = writer.publisher();
     desired.0.retain(|_, wanted| {
         let fitted = publisher.capabilities().fit(wanted.clone());
-        matches!(fitted, Ok(Some(wanted)) if publisher.translate(&wanted).is_ok())
+        matches!(fitted, Ok(Some(wanted)) if stored_form(publisher.as_ref(), &wanted).is_ok())
     });
 }
 

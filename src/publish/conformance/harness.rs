@@ -7,11 +7,11 @@ use mcdns_model::{
     Timestamp,
     collections::{CollectBTree as _, StableSort as _},
 };
-use mcdns_plan::{ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_text};
+use mcdns_plan::{Group, ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_text};
 use tokio::sync::watch;
 
 use super::Subject;
-use crate::{PublishedZone, Publisher, Scope, Step, WantedSource};
+use crate::{PublishedZone, Publisher, Scope, Step, Unpublishable, WantedSource};
 
 /// Number of steps within which the zone must have converged despite any fault.
 const MAX_ATTEMPTS: usize = 8;
@@ -43,6 +43,11 @@ pub fn wish(apex: &OwnerName, line: &str) -> Result<WantedName, String> {
     let rrsets = vec![rrset];
     let targets = Vec::new();
     Ok(WantedName { owner, apex, rrsets, targets, ttl, record: None, reason, unsettled: None, infrastructure: None })
+}
+
+/// Returns the form in which a publisher stores a name without routing.
+pub fn stored_form(publisher: &dyn Publisher, wanted: &WantedName) -> Result<Group, Unpublishable> {
+    Ok(publisher.translate(&wanted.clone().into(), None)?.group)
 }
 
 impl Wishes {

@@ -197,6 +197,7 @@ impl Planner<'_> {
             unsettled: None,
             infrastructure: Some(Infrastructure::Delegation),
         };
-        self.publisher.translate(&wanted).map_err(|why| SkipReason::Unpublishable(why.0))
+        let translation = self.publisher.translate(&wanted.into(), None);
+        translation.map(|one| one.group).map_err(|why| SkipReason::Unpublishable(why.0))
     }
 }

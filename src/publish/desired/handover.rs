@@ -10,7 +10,7 @@ use mcdns_model::collections::CollectBTree as _;
 use mcdns_plan::{Change, CurrentZone, Ownership, Plan, Skipped, WantedName};
 
 use super::DesiredRecords;
-use crate::{AnnotatedNames, RoutedName, WantedSource, config::ZoneConfig, delegation::is_cut};
+use crate::{RoutedName, WantedSource, config::ZoneConfig, delegation::is_cut};
 
 /// The label of a TXT record that marks the handover, so that it continues even while the zone has no other names.
 const MARKER_LABEL: &[u8] = b"_mcdns-handover";
@@ -55,8 +55,8 @@ pub(super) fn handover_changes(
 }
 
 /// All names of the child zone, as names of the parent.
-pub(crate) fn handover_names(zone: &ZoneConfig, source: &dyn WantedSource, cut: &OwnerName) -> Option<AnnotatedNames> {
-    let AnnotatedNames { mut names, annotations } = AnnotatedNames::fetch(&*zone.publisher, source, cut, None)?;
+pub(crate) fn handover_names(zone: &ZoneConfig, source: &dyn WantedSource, cut: &OwnerName) -> Option<Vec<RoutedName>> {
+    let mut names = source.routed_names(cut, None)?;
     for RoutedName { wanted, .. } in &mut names {
         if wanted.owner == *cut {
             wanted.rrsets.retain(|rrset| !matches!(rrset.record_type, RecordType::SOA | RecordType::NS));
@@ -64,7 +64,7 @@ pub(crate) fn handover_names(zone: &ZoneConfig, source: &dyn WantedSource, cut: 
         wanted.apex = zone.apex.clone();
     }
     names.extend(handover_marker(zone, cut));
-    Some(AnnotatedNames { names, annotations })
+    Some(names)
 }
 
 fn handover_marker(zone: &ZoneConfig, cut: &OwnerName) -> Option<RoutedName> {

@@ -80,7 +80,7 @@ pub(super) fn hold_last_addresses(plan: &Plan, current: &CurrentZone, desired: &
 }
 
 /// Whether another writer has records at a name that rule out a CNAME, but allow addresses.
-pub(super) fn has_foreign_records(existing: &CurrentName) -> bool {
+pub fn has_foreign_records(existing: &CurrentName) -> bool {
     foreign_sets(existing).any(|set| type_family(set.record_type) != RecordType::A)
         || existing.foreign_address_type().is_some()
 }

@@ -15,7 +15,10 @@
 //! If the provider does not store the lease, an unreachable server may be publishing too. The holder then withdraws
 //! only targets that are known to be down.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::AnnotatedSet;
@@ -28,7 +31,7 @@ use mcdns_plan::{Change, CurrentZone, Desired, Group, Ownership, RecordSet};
 
 use super::partial::{healthy_targets, merge_addresses, plain_addresses};
 use crate::{
-    AnnotatedNames, RoutedName, WantedSource,
+    RoutedName, WantedSource,
     config::ZoneConfig,
     lease::{Gap, Knowledge, LeaseStatus, ZoneLease},
     records::{is_published, possible_rdata, target_rdata},
@@ -81,7 +84,7 @@ impl<'a> Restrictions<'a> {
         zone: &ZoneConfig,
         source: &dyn WantedSource,
         scope: Option<&BTreeSet<OwnerName>>,
-        AnnotatedNames { names, annotations }: &mut AnnotatedNames,
+        names: &mut [RoutedName],
         known: &BTreeMap<OwnerName, BTreeSet<Target>>,
         current: &CurrentZone,
     ) -> BTreeMap<OwnerName, Desired> {
@@ -115,8 +118,8 @@ impl<'a> Restrictions<'a> {
             let published = existing.filter(|one| one.ownership == Ownership::Ours);
             let is_workload = name.wanted.record.is_some() || !name.wanted.targets.is_empty();
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
-            let healthy = healthy_targets(name, annotations);
-            if let Some(annotations) = annotations.get_mut(&owner) {
+            let healthy = healthy_targets(name);
+            if let Some(annotations) = name.annotations.as_mut().map(Arc::make_mut) {
                 let existing_sets = existing.map(|one| one.group.sets()).unwrap_or_default();
                 let had_sets = !annotations.sets.is_empty();
                 self.restrict_sets(&mut annotations.sets, existing_sets);

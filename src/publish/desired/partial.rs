@@ -17,7 +17,7 @@ use mcdns_model::{
 use mcdns_plan::{Content, CurrentZone, Desired, Group, Ownership, RecordSet, WantedName, type_family};
 
 use super::named_targets::resolve_named_target;
-use crate::{AnnotatedNames, RoutedName, annotations::AnnotationsByName, config::ZoneConfig, records::target_rdata};
+use crate::{RoutedName, config::ZoneConfig, records::target_rdata};
 
 const REASON: &str = "the addresses of unread members stay";
 
@@ -27,7 +27,7 @@ const REASON: &str = "the addresses of unread members stay";
 /// returns those reduced sets instead of adding them to `names`.
 pub(super) fn keep_unread_addresses(
     zone: &ZoneConfig,
-    AnnotatedNames { names, annotations }: &mut AnnotatedNames,
+    names: &mut Vec<RoutedName>,
     known: &BTreeMap<OwnerName, BTreeSet<Target>>,
     current: &CurrentZone,
 ) -> BTreeMap<OwnerName, Desired> {
@@ -38,7 +38,7 @@ pub(super) fn keep_unread_addresses(
         let Some(published) = current.names.get(owner).filter(|one| one.ownership == Ownership::Ours) else {
             continue;
         };
-        let has_sets = !annotated_sets(annotations, owner).is_empty();
+        let has_sets = partly_known.get(owner).is_some_and(|name| !annotated_sets(name).is_empty());
         let known = &if has_sets { without_shared_targets(known, &published.group) } else { known.clone() };
         let unread = zone.without_targets(&published.group, known).filtered(|set| zone.leads_to_target(set));
         // The name is no longer desired and has no address of an unread member, so it is an ordinary deletion.
@@ -57,10 +57,10 @@ pub(super) fn keep_unread_addresses(
             merge_addresses(&mut name.wanted, unread);
             // The sets of the members that are read would replace the merged addresses.
             if has_sets {
-                annotations.remove(owner);
+                name.annotations = None;
             }
         } else {
-            let group = zone.without_targets(&published.group, &(known - &healthy_targets(name, annotations)));
+            let group = zone.without_targets(&published.group, &(known - &healthy_targets(name)));
             if group != published.group {
                 routed.insert(owner.clone(), Desired::Group { group, reason: REASON.to_owned() });
             }
@@ -71,8 +71,8 @@ pub(super) fn keep_unread_addresses(
 }
 
 /// Returns the record sets that routing annotations ask for at a name.
-fn annotated_sets<'a>(annotations: &'a AnnotationsByName, owner: &OwnerName) -> &'a [AnnotatedSet] {
-    annotations.get(owner).map_or(&[], |annotations| &annotations.sets)
+fn annotated_sets(name: &RoutedName) -> &[AnnotatedSet] {
+    name.annotations.as_ref().map_or(&[], |annotations| &annotations.sets)
 }
 
 /// Leaves out the targets that are published under several set identifiers. One of those sets may belong to an unread
@@ -128,9 +128,9 @@ pub(super) fn merge_addresses(wanted: &mut WantedName, addresses: Vec<Rrset>) {
 
 /// The targets that sets with a routing policy may keep: the active ones, the healthy standbys, and those of the sets
 /// that routing annotations ask for.
-pub(super) fn healthy_targets(name: &RoutedName, annotations: &AnnotationsByName) -> BTreeSet<Target> {
+pub(super) fn healthy_targets(name: &RoutedName) -> BTreeSet<Target> {
     let standbys = name.policy.iter().flat_map(|policy| &policy.healthy).flat_map(|pool| &pool.targets);
-    let annotated = annotated_sets(annotations, &name.wanted.owner).iter().flat_map(|set| &set.targets);
+    let annotated = annotated_sets(name).iter().flat_map(|set| &set.targets);
     let all = name.wanted.targets.iter().chain(standbys).chain(annotated);
     all.flat_map(|one| one.addresses.iter().copied().map(Target::Address).chain([one.target.clone()])).collect_btree()
 }

@@ -5,94 +5,79 @@ use std::collections::BTreeSet;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::NameAnnotations;
 use mcdns_model::{
-    ClusterName, Routing,
-    check::Severity,
-    collections::{CollectBTree as _, SortedMap},
-    discovery::HOSTED_ZONE_PROPERTY,
+    ClusterName, Routing, check::Severity, collections::CollectBTree as _, discovery::HOSTED_ZONE_PROPERTY,
     steering::Target,
 };
 use mcdns_plan::{Desired, Group, Omission, SkipReason, WantedName, type_family};
 
 use super::{
     DesiredRecords, Inputs,
-    added_fields::{AddedFields, Translated},
     frozen::{AnnotatedName, Remedy},
     named_targets::OldestTargets,
-    other_writers::has_foreign_records,
 };
 use crate::{
-    AnnotationRouter, AnnotationsAtName, Limitation, RatedLimitation, RoutedName, Translation, Unpublishable,
-    annotations::AnnotationsByName,
+    AnnotationRouter, Limitation, RatedLimitation, RoutedName, Translation, Unpublishable,
     notices::{Notice, Obstacle},
 };
 
 /// What the translation of each name reads.
 struct Translator<'a> {
     inputs: Inputs<'a>,
-    added_fields: AddedFields<'a>,
     oldest_targets: OldestTargets,
     /// The names of workloads that may scale to zero. The provider must not evaluate the target health of their aliases:
     /// an idle load balancer counts as unhealthy, and would never get the request that wakes the workload.
     may_be_idle: BTreeSet<OwnerName>,
 }
 
+/// A name in a publisher's form.
+struct Translated {
+    /// `None` if no record can be published.
+    translation: Option<Translation>,
+    omissions: Vec<Omission>,
+    /// What the publisher leaves out of the name's policy.
+    limitations: Vec<(String, Severity)>,
+}
+
 /// Translates names into the publisher's form.
-pub(super) fn translate(
-    inputs: Inputs<'_>,
-    names: Vec<RoutedName>,
-    annotations: &AnnotationsByName,
-    desired: &mut DesiredRecords,
-) {
-    let Inputs { zone, source, .. } = inputs;
+pub(super) fn translate(inputs: Inputs<'_>, names: Vec<RoutedName>, desired: &mut DesiredRecords) {
     let has_host_name =
         |name: &RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
-    let may_have_alias = |name: &&RoutedName| has_host_name(name) || annotations.contains_key(&name.wanted.owner);
+    let may_have_alias = |name: &&RoutedName| has_host_name(name) || name.annotations.is_some();
     let aliases: BTreeSet<_> =
         names.iter().filter(may_have_alias).map(|name| name.wanted.owner.clone()).collect_btree();
     let translator = Translator {
         inputs,
-        added_fields: AddedFields::fetch(&*zone.publisher, source, &names),
         oldest_targets: OldestTargets::fetch(inputs, &names),
-        may_be_idle: if aliases.is_empty() { aliases } else { source.allowing_no_endpoints(aliases) },
+        may_be_idle: if aliases.is_empty() { aliases } else { inputs.source.allowing_no_endpoints(aliases) },
     };
     for name in names {
-        let own = annotations.get(&name.wanted.owner);
-        translator.add(name, own, desired);
+        translator.add(name, desired);
     }
 }
 
 impl Translator<'_> {
-    fn add(&self, mut name: RoutedName, annotations: Option<&NameAnnotations>, desired: &mut DesiredRecords) {
-        let Inputs { zone, current, .. } = self.inputs;
+    fn add(&self, mut name: RoutedName, desired: &mut DesiredRecords) {
+        let publisher = &*self.inputs.zone.publisher;
         let owner = name.wanted.owner.clone();
-        let existing = current.names.get(&owner);
-        let router = zone.publisher.annotation_router();
-        if let Some((router, annotations)) = router.zip(annotations) {
-            self.select_hosted_zone(router, &mut name, annotations, desired);
+        let router = publisher.annotation_router();
+        if let Some((router, annotations)) = router.zip(name.annotations.clone()) {
+            self.select_hosted_zone(router, &mut name, &annotations, desired);
         }
-        let annotated = router.zip(annotations.filter(|annotations| !annotations.is_steered));
-        let mut translated = match annotated {
-            Some((router, annotations)) => {
-                let at = AnnotationsAtName::new(annotations, existing.is_some_and(has_foreign_records));
-                self.translate_annotated(router, &name, |part| router.translate_annotated(part, at))
-            }
-            None => self.added_fields.translate(&mut name, existing),
-        };
+        name.restrict_to(publisher);
+        let mut translated = self.translate(&name);
         if let Some(first) = &translated.translation
             && let Some(target) = self.oldest_targets.apply(&mut name.wanted, &first.group)
         {
-            translated = self.added_fields.translate(&mut name, existing);
+            translated = self.translate(&RoutedName { annotations: None, ..name.clone() });
             let notices = desired.notices.entry(owner.clone()).or_default();
             notices.retain(|notice| !matches!(notice, Notice::PrivateAddress(_)));
             notices.push(Notice::OldestTarget(target));
         }
         let has_weights_for_roles = self.adapt_health_evaluation(&name, &mut translated);
 
-        let remedy = annotated.and_then(|(router, annotations)| {
-            self.freeze_or_fall_back(router, &name, annotations, &mut translated, desired)
-        });
+        let remedy = self.freeze_or_fall_back(&name, &mut translated, desired);
         let invalid = invalid_reason(&translated.omissions);
-        let reports_invalid = annotated.is_some() || router.is_some() && !name.routed.is_empty();
+        let reports_invalid = name.routing_annotations().is_some() || router.is_some() && !name.routed.is_empty();
         if let Some(notice) = remedy {
             desired.notice(&owner, notice);
         } else if reports_invalid && let Some(why) = invalid {
@@ -139,15 +124,23 @@ impl Translator<'_> {
         }
     }
 
-    fn translate_annotated(
+    fn translate(&self, name: &RoutedName) -> Translated {
+        let existing = self.inputs.current.names.get(&name.wanted.owner);
+        self.translate_with(name, |part| self.inputs.zone.publisher.translate(part, existing))
+    }
+
+    /// Translates as many types as `convert` accepts.
+    fn translate_with(
         &self,
-        router: &dyn AnnotationRouter,
         name: &RoutedName,
         convert: impl Fn(&RoutedName) -> Result<Translation, Unpublishable>,
     ) -> Translated {
-        let (translation, omissions) = name.largest_part(self.inputs.current.names.get(&name.wanted.owner), convert);
-        let limitations = router.limitation_with_annotations(name).map(|message| (message, Severity::Warning));
-        Translated { translation, omissions, limitations: limitations.into_iter().collect() }
+        let Inputs { zone, current, .. } = self.inputs;
+        let existing = current.names.get(&name.wanted.owner);
+        let (translation, omissions) =
+            if name.is_empty() { (None, Vec::new()) } else { name.largest_part(existing, convert) };
+        let limitations = if name.policy.is_some() { zone.publisher.limitations(name, existing) } else { Vec::new() };
+        Translated { translation, omissions, limitations }
     }
 
     /// Turns off the target health of a name that may be idle. Returns whether failover roles have become weights,
@@ -166,14 +159,13 @@ impl Translator<'_> {
     /// Returns the notice that says so.
     fn freeze_or_fall_back(
         &self,
-        router: &dyn AnnotationRouter,
         name: &RoutedName,
-        annotations: &NameAnnotations,
         translated: &mut Translated,
         desired: &mut DesiredRecords,
     ) -> Option<Notice> {
         let owner = &name.wanted.owner;
         let existing = self.inputs.current.names.get(owner);
+        let annotations = name.routing_annotations()?;
         let annotated = AnnotatedName::new(&name.wanted, annotations, existing)?;
         let requested = translated.translation.as_ref().map(|one| &one.group);
         let refusal = self.inputs.refused.get(owner).filter(|one| requested.is_some_and(|group| one.concerns(group)));
@@ -181,22 +173,25 @@ impl Translator<'_> {
         let obstacle = obstacle.or_else(|| refusal.map(|one| Obstacle::Refused(one.words.clone())));
         let (obstacle, remedy) = annotated.remedy(obstacle)?;
 
-        let at = AnnotationsAtName::new(annotations, existing.is_some_and(has_foreign_records));
         let is_refused = matches!(obstacle, Obstacle::Refused(_));
         let why = obstacle.to_string();
         if remedy == Remedy::Freeze {
             desired.frozen.insert(owner.clone());
             if obstacle == Obstacle::KindsDiffer {
-                *translated = self.translate_annotated(router, name, |part| {
+                *translated = self.translate_with(name, |part| {
                     let has_addresses =
                         part.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);
-                    if has_addresses { Err(Unpublishable(why.clone())) } else { router.translate_annotated(part, at) }
+                    if has_addresses {
+                        Err(Unpublishable(why.clone()))
+                    } else {
+                        self.inputs.zone.publisher.translate(part, existing)
+                    }
                 });
             }
             return Some(Notice::Frozen(obstacle));
         }
-        let at = AnnotationsAtName { sets: &annotations.fallback, adjustments: &SortedMap::new(), ..at };
-        let mut fallback = self.translate_annotated(router, name, |part| router.translate_annotated(part, at));
+        let fallback_sets = NameAnnotations { sets: annotations.fallback.clone(), ..NameAnnotations::default() };
+        let mut fallback = self.translate(&RoutedName { annotations: Some(fallback_sets.into()), ..name.clone() });
         self.adapt_health_evaluation(name, &mut fallback);
         let is_in_force = annotated.has_addresses_of(&fallback.translation.as_ref()?.group);
         // While the fallback is up to date, the refused change stays in the plan, so that it is tried again.

@@ -19,7 +19,7 @@ use super::{
     reading::{colocated_zones, delegation_servers, list_own_names},
 };
 use crate::{
-    AnnotatedNames, PublishError, Scope, Step, WantedSource,
+    PublishError, Scope, Step, WantedSource,
     desired::{Delegations, DesiredRecords, Draft, Inputs, handover_names, is_in_handover, subscribe_to_handovers},
     guard::Verdict,
     records::{is_removal, removes_last_address},
@@ -392,14 +392,14 @@ impl PublishedZone {
         let Inputs { zone, source, names, .. } = inputs;
         let mut draft = Draft::new(inputs, || match handover {
             Some(cut) => handover_names(zone, source, cut),
-            None => AnnotatedNames::fetch(&*zone.publisher, source, &zone.apex, names),
+            None => source.routed_names(&zone.apex, names),
         });
         draft.exclude(&colocated_zones(zone).await?);
         let mut servers = SortedMap::new();
         for owner in draft.delegation_names() {
             servers.extend(delegation_servers(zone, &owner).await?.map(|servers| (owner, servers)));
         }
-        zone.publisher.prepare_routed(&zone.apex, draft.fit(servers)).await?;
+        zone.publisher.prepare(&zone.apex, draft.fit(servers)).await?;
         let (plan, mut desired) = draft.finish();
         if inputs.with_health_checks {
             self.notices.replace(names, std::mem::take(&mut desired.notices));

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::PublishedZone;
 use crate::{
-    AnnotatedNames, Applied, Leadership, PublishError, Scope, Step, WantedSource, apply_changes,
+    Applied, Leadership, PublishError, Scope, Step, WantedSource, apply_changes,
     budget::Grant,
     change_log::log_change,
     config::ZoneConfig,
@@ -216,12 +216,12 @@ impl PublishedZone {
 
     /// Returns the refused names that have annotations. Their next plan may fail them over without those.
     fn refused_annotated_names(&self, source: &dyn WantedSource, applied: &Applied) -> Vec<OwnerName> {
-        if applied.refused.is_empty() {
+        if applied.refused.is_empty() || self.config.publisher.annotation_router().is_none() {
             return Vec::new();
         }
         let refused = applied.refused.keys().cloned().collect_btree();
-        let names = AnnotatedNames::fetch(&*self.config.publisher, source, &self.config.apex, Some(&refused));
-        names.unwrap_or_default().annotations.into_keys().collect()
+        let names = source.routed_names(&self.config.apex, Some(&refused)).unwrap_or_default();
+        names.into_iter().filter(|name| name.annotations.is_some()).map(|name| name.wanted.owner).collect()
     }
 
     /// Applies a batch, and updates the cache, the queue and the quarantine. Adds the completed names to `done`.

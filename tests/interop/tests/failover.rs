@@ -8,7 +8,10 @@ use mcdns_dns::{OwnerName, Serial};
 use mcdns_etcd::Etcd;
 use mcdns_etcd_client::{Cluster, Position, Update};
 use mcdns_plan::{Change, ManagerId};
-use mcdns_publish::{Batch, Drift, PublishError, Publisher, battery::wish};
+use mcdns_publish::{
+    Batch, Drift, PublishError, Publisher,
+    battery::{stored_form, wish},
+};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Freshness, Options, Password, State, Tls, User, open};
 use serde_json::json;
@@ -76,7 +79,7 @@ impl Clients {
     async fn add_name(&mut self) {
         self.keys += 1;
         let wanted = wish(&apex(), &format!("n{} 60 A 192.0.2.1", self.keys)).expect("a name");
-        let after = self.publisher.translate(&wanted).expect("a group");
+        let after = stored_form(&self.publisher, &wanted).expect("a group");
         let changes = vec![Change::Create { after, reason: String::new() }];
         let batch = Batch { apex: apex(), manager: manager(), changes, leadership: Arc::new(watch::channel(true).1) };
         self.publisher.apply(&batch).await.expect("a write without an error");

@@ -9,10 +9,10 @@ use futures::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_memory::Memory;
-use mcdns_plan::{CurrentZone, Group, WantedName};
+use mcdns_plan::{CurrentName, CurrentZone, WantedName};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, Unpublishable, WantedSource,
-    battery::Wishes,
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, Translation, Unpublishable,
+    WantedSource, battery::Wishes,
 };
 use tokio::sync::broadcast;
 
@@ -77,8 +77,8 @@ impl Publisher for SlowPublisher {
         self.memory.capabilities()
     }
 
-    fn translate(&self, wanted: &WantedName) -> Result<Group, Unpublishable> {
-        self.memory.translate(wanted)
+    fn translate(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
+        self.memory.translate(name, existing)
     }
 
     fn zones(&self) -> BoxFuture<'_, Result<Vec<OwnerName>, PublishError>> {

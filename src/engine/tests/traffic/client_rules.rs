@@ -243,7 +243,9 @@ fn publishers_follow_a_failure_within_a_rule_while_the_status_cannot_be_written(
     let status = federation.engine.inspect().policy_health(&NamespacedName::new("test", "web")).unwrap();
     federation.load(vec![in_host(ResourceKind::PolicyStatus, "web", Resource::PolicyStatus(status.into()))]);
     let published = |federation: &Federation| {
-        federation.engine.default_view().client_rules([global()].into())[&global()][0].active.len()
+        let view = federation.engine.default_view();
+        let wanted = view.wanted_name(&"example.com".parse().unwrap(), &global()).unwrap();
+        view.name_policies(&[wanted])[&global()].rules[0].active.len()
     };
     assert_eq!(published(&federation), 1);
     federation.fail(&["10.0.0.3"]);
