@@ -34,12 +34,6 @@ impl Cause {
     pub(crate) fn object(&self) -> Option<&ObjectKey> {
         if let Self::Team(_, object) = self { Some(object) } else { None }
     }
-
-    /// Converts a cause from text, the form that the API of earlier versions uses.
-    pub(crate) fn from_released(text: Arc<str>) -> Self {
-        let zone = text.rsplit(' ').next().and_then(|word| OwnerName::parse(word).ok());
-        zone.filter(|zone| Causes::dynamic_update(zone) == *text).map_or(Self::Event(text), Self::DynamicUpdate)
-    }
 }
 
 impl fmt::Display for Cause {

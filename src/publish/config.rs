@@ -4,12 +4,15 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
-    collections::{CollectBTree as _, SortedSet},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::Target,
 };
 use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, ManagerId, PlanOptions, RecordSet, type_family};
 
-use crate::{Neighbour, Publisher, delegation::Cuts, records::target_rdata};
+use crate::{Cause, Neighbour, Publisher, delegation::Cuts, records::target_rdata};
+
+/// Returns the causes of the changes that the task of a zone has not taken from its inbox yet.
+pub(crate) type PendingCauses = Arc<dyn Fn() -> SortedMap<OwnerName, Cause> + Send + Sync>;
 
 /// The settings that all parts of a `PublishedZone` share. The parts call only the publisher's synchronous methods.
 #[derive(Clone)]
@@ -23,6 +26,9 @@ pub(crate) struct ZoneConfig {
     pub(crate) options: PlanOptions,
     /// Changes are queued, but never sent.
     pub(crate) is_dry_run: bool,
+    /// Call it after fetching names, because those may include newer changes, which the deletion guard must count under
+    /// the right cause.
+    pub(crate) pending_causes: PendingCauses,
 }
 
 impl ZoneConfig {
@@ -32,7 +38,16 @@ impl ZoneConfig {
         apex: OwnerName,
         options: PlanOptions,
     ) -> Self {
-        Self { publisher, manager, apex, child_zones: Vec::new(), cuts: Cuts::default(), options, is_dry_run: false }
+        Self {
+            publisher,
+            manager,
+            apex,
+            child_zones: Vec::new(),
+            cuts: Cuts::default(),
+            options,
+            is_dry_run: false,
+            pending_causes: Arc::new(SortedMap::new),
+        }
     }
 
     /// The apex of the delegated zone that a name belongs to, or else the apex of this zone.

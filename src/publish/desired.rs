@@ -93,7 +93,7 @@ pub(crate) struct DesiredRecords {
     frozen: BTreeSet<OwnerName>,
     /// False if the source does not have the zone.
     pub(crate) zone_known: bool,
-    /// Why names have changed, from [`WantedSource::pending_causes`].
+    /// Why names have changed, from [`ZoneConfig::pending_causes`].
     pub(crate) causes: SortedMap<OwnerName, Cause>,
     /// Names that are deleted because of a health check, a drain or a delegation.
     pub(crate) withdrawn: BTreeSet<OwnerName>,
@@ -126,7 +126,7 @@ impl<'a> Draft<'a> {
         let (incomplete, mut restrictions) = (source.incomplete(), lease.and_then(Restrictions::of));
         let wanted = wanted();
         let mut desired = DesiredRecords {
-            causes: source.pending_causes(),
+            causes: (zone.pending_causes)(),
             zone_known: wanted.is_some(),
             ..DesiredRecords::default()
         };
@@ -305,16 +305,40 @@ mod tests {
     use mcdns_plan::WantedName;
 
     use super::*;
-    use crate::{
-        conformance::Wishes,
-        fixture::{config, listing, name},
-    };
+    use crate::fixture::{config, listing, name};
+
+    struct Names(Vec<RoutedName>);
+
+    impl WantedSource for Names {
+        fn names(&self, _: &OwnerName, _: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+            Some(self.0.clone())
+        }
+    }
+
+    fn wanted(label: &str, record_type: RecordType, text: &str) -> RoutedName {
+        let apex = config().apex;
+        let data = parse_rdata_text(record_type, text, &apex).expect("RDATA");
+        RoutedName::from(WantedName {
+            owner: name(label),
+            apex,
+            rrsets: vec![Rrset::new(record_type, 60, vec![data])],
+            targets: Vec::new(),
+            ttl: 60,
+            record: None,
+            reason: String::new(),
+            unsettled: None,
+            infrastructure: None,
+        })
+    }
 
     #[test]
     fn a_draft_omits_colocated_zones_and_reports_unsupported_types() {
         let (zone, current) = (&config(), &listing(&["old"]));
-        let source =
-            &Wishes::of(&zone.apex, &["new 60 A 192.0.2.1", "a.child 60 A 192.0.2.1", "v6 60 AAAA ::1"]).unwrap();
+        let source = &Names(vec![
+            wanted("new", RecordType::A, "192.0.2.1"),
+            wanted("a.child", RecordType::A, "192.0.2.1"),
+            wanted("v6", RecordType::AAAA, "::1"),
+        ]);
         let inputs = Inputs {
             zone,
             source,
@@ -326,7 +350,7 @@ mod tests {
             refused: &BTreeMap::new(),
             with_health_checks: true,
         };
-        let mut draft = Draft::new(inputs, || source.routed_names(&zone.apex, None));
+        let mut draft = Draft::new(inputs, || source.names(&zone.apex, None));
         draft.exclude(&[&name("child")]);
         draft.fit(SortedMap::new());
         let (plan, desired) = draft.finish();
@@ -336,29 +360,9 @@ mod tests {
 
     #[test]
     fn ownership_records_of_external_dns_are_not_published() {
-        let apex: OwnerName = "example.com".parse().expect("a name");
-        let wanted = |texts: &[&str]| {
-            let rrset = |text: &&str| {
-                let data = parse_rdata_text(RecordType::TXT, text, &apex).expect("RDATA");
-                Rrset::new(RecordType::TXT, 60, vec![data])
-            };
-            let rrsets = texts.iter().map(rrset).collect();
-            let (owner, apex, reason) = (apex.clone(), apex.clone(), String::new());
-            let (targets, record, unsettled, infrastructure) = (Vec::new(), None, None, None);
-            RoutedName::from(WantedName {
-                owner,
-                apex,
-                rrsets,
-                targets,
-                ttl: 60,
-                record,
-                reason,
-                unsettled,
-                infrastructure,
-            })
-        };
-        assert_eq!(without_ownership_records(wanted(&["\"heritage=external-dns,external-dns/owner=default\""])), None);
-        let ordinary = wanted(&["\"v=spf1 -all\""]);
+        let wanted = |text| wanted("www", RecordType::TXT, text);
+        assert_eq!(without_ownership_records(wanted("\"heritage=external-dns,external-dns/owner=default\"")), None);
+        let ordinary = wanted("\"v=spf1 -all\"");
         assert_eq!(without_ownership_records(ordinary.clone()), Some(ordinary));
     }
 }

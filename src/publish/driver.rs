@@ -46,7 +46,7 @@ use tracing::{Instrument, info, warn};
 use crate::{
     Cause, Drift, PublishError, PublishedZone, Publisher, Reviewed, Scope, Step, Timing, WantedSource, ZoneHandle,
     ZoneReport,
-    inbox::{AbortOnDrop, Inbox, Pending, SourceWithCauses},
+    inbox::{AbortOnDrop, Inbox, Pending},
     lag::LagTracker,
     lease::{Fence, Knowledge, LeaseStatus, ZoneLease},
     pause::Pause,
@@ -68,7 +68,7 @@ pub fn start(
     timing: Timing,
 ) -> ZoneHandle {
     let inbox = Arc::new(Inbox::default());
-    let source = Arc::new(SourceWithCauses { source, inbox: inbox.clone() });
+    let pending = inbox.clone();
     let (report_sender, report) = watch::channel(ZoneReport::new(zone.config()));
     let (last_receipt, receipts) = watch::channel(String::new());
     let verifier =
@@ -76,7 +76,7 @@ pub fn start(
     let (limitations, lease, cuts) = (zone.limitations().clone(), zone.lease().cloned(), zone.config().cuts.clone());
     let (notices, is_dry_run) = (zone.shared_notices(), zone.config().is_dry_run);
     let driver = Driver {
-        zone: zone.with_task(),
+        zone: zone.with_task(Arc::new(move || pending.lock().names.clone())),
         source,
         comparing,
         timing,
@@ -112,7 +112,7 @@ pub fn start(
 
 struct Driver {
     zone: PublishedZone,
-    source: Arc<SourceWithCauses>,
+    source: Arc<dyn WantedSource>,
     comparing: Arc<Semaphore>,
     timing: Timing,
     inbox: Arc<Inbox>,

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The publishing loop is independent of any provider. Each provider implements [`Publisher`], and runs the conformance
-//! suite in [`battery`] to test that it meets the trait's contract.
+//! suite in `tests/battery` to test that it meets the trait's contract.
 //!
 //! A change is *held* if it is part of a mass deletion that an operator must confirm, and *quarantined* if the provider
 //! has refused it.
@@ -23,7 +23,6 @@ mod cause;
 mod change_log;
 mod config;
 mod conflicts;
-mod conformance;
 pub mod delegation;
 mod deletion_delay;
 mod desired;
@@ -56,6 +55,7 @@ mod section;
 mod source;
 mod step;
 pub mod usage;
+mod view_source;
 mod views;
 mod zone;
 
@@ -79,8 +79,7 @@ pub use lookups::NameLookups;
 pub use notices::{NameNotice, NoticesByOwner};
 pub use pause::Timing;
 pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};
-pub use publishing::NamesToPublish;
-pub use publishing::{EngineSource, Publishing, ReportChanges, WithEngine};
+pub use publishing::{Publishing, ReportChanges};
 pub use quarantine::Quarantined;
 pub use records::address_rrsets;
 pub use report::{PublishedCondition, QuarantineReport, ZoneReport};
@@ -89,11 +88,6 @@ pub use routers::{AnnotationRouter, ClientRouter};
 pub use section::{Overlap, SettingError, parse_section};
 pub use source::WantedSource;
 pub use step::{Scope, Step};
+pub use view_source::{EngineSource, NamesToPublish, ViewSource, WithEngine};
 pub use views::PublisherViews;
 pub use zone::PublishedZone;
-
-/// The conformance suite that every publisher must pass. Implement [`Subject`](battery::Subject) for the provider, and
-/// call [`run`](battery::run) from a test.
-pub mod battery {
-    pub use crate::conformance::*;
-}

@@ -21,7 +21,7 @@ use crate::{
 
 /// A client that publishes records to one DNS provider.
 ///
-/// The [conformance suite](crate::battery) tests this contract:
+/// The conformance suite in `tests/battery` tests this contract:
 /// 1. **Convergence.** After [`apply`](Self::apply) returns [`Outcome::Done`], a read returns the result of
 ///    [`translate`](Self::translate): the same types, identifiers, TTLs, contents and properties, owned by this
 ///    manager, without `legacy`. `translate` must therefore round, truncate and sort as the provider does.

@@ -1,13 +1,8 @@
-//! Runs all configured publishers, and supplies them with the engine's desired records.
+//! Runs all configured publishers.
 //!
 //! [`Publishing`] is the entry point for commands. It starts a task for each zone of each publisher ([`start`]),
 //! forwards changes to the tasks, and collects their plans and their status (`ZoneReport`).
 //!
-//! A *level* is the global, regional or availability zone name of a service. A level is *empty* if it has no addresses,
-//! and *omitted* if the publisher's `levels` setting excludes it. A *routed set* is a record set with a set identifier
-//! or routing properties, such as a weight.
-//!
-//! The *engine* is the component that computes the records, and a *source* here is a `WantedSource` that reads them.
 //! Among linked sites, a zone's *publishing lease* decides which site writes it.
 
 use std::{
@@ -43,18 +38,6 @@ use crate::{
 /// `ResourceRecordSet`).
 const ALIAS_TTL: Ttl = 60;
 
-/// Access to a shared engine: calls the function with it.
-pub type WithEngine = Arc<dyn Fn(&mut dyn FnMut(&Engine)) + Send + Sync>;
-
-/// Reads the desired records from an engine.
-#[derive(Clone)]
-pub struct EngineSource {
-    engine: WithEngine,
-    view: Option<String>,
-    omitted: OmittedLevels,
-    empty_levels: EmptyLevels,
-}
-
 /// The tasks of all publishers. They stop when this is dropped.
 #[derive(Debug, Default)]
 pub struct Publishing {
@@ -87,192 +70,10 @@ impl ReportChanges {
     }
 }
 
-impl EngineSource {
-    /// Creates a source that reads this engine.
-    pub fn new(engine: WithEngine, empty_levels: EmptyLevels) -> Self {
-        Self { engine, view: None, omitted: OmittedLevels::default(), empty_levels }
-    }
-
-    /// Selects the split-horizon view to read. If the engine has views and none is selected, the source returns no
-    /// names.
-    #[must_use]
-    pub fn in_view(self, view: Option<&str>) -> Self {
-        Self { view: view.map(str::to_owned), ..self }
-    }
-
-    /// Leaves out these levels.
-    #[must_use]
-    pub fn omitting(self, omitted: OmittedLevels) -> Self {
-        Self { omitted, ..self }
-    }
-
-    fn read<T>(&self, read: impl FnOnce(&ServedView<'_>) -> T) -> Option<T> {
-        let (mut read, mut result) = (Some(read), None);
-        (self.engine)(&mut |engine| {
-            result = read.take().zip(engine.in_view(self.view.as_deref())).map(|(read, view)| read(&view));
-        });
-        result
-    }
-}
-
-/// The names to publish from one view, with a publisher's settings for empty and omitted levels.
-#[derive(Debug, Clone, Copy)]
-pub struct NamesToPublish<'e>(pub &'e ServedView<'e>, pub EmptyLevels, pub &'e OmittedLevels);
-
-impl NamesToPublish<'_> {
-    /// All names of a zone; `None` if there is no such zone.
-    pub fn all(self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.select(apex, || self.0.wanted_names(apex))
-    }
-
-    /// The names in `owners` that exist; `None` if there is no such zone.
-    pub fn some(self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        self.select(apex, || owners.iter().filter_map(|owner| self.0.wanted_name(apex, owner)).collect())
-    }
-
-    /// The given names, or all, with their routed sets; `None` if there is no such zone.
-    pub fn routed(self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        Some(self.with_routing(owners.map_or_else(|| self.all(apex), |owners| self.some(apex, owners))?))
-    }
-
-    /// See [`WantedSource::oldest_targets`].
-    pub fn oldest_targets(self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
-        owners
-            .into_iter()
-            .filter_map(|owner| self.0.cname_to_oldest_target(&owner).map(|cname| (owner, cname)))
-            .collect()
-    }
-
-    /// See [`WantedSource::unfollowed_cnames`].
-    pub fn unfollowed(self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
-        let unfollowed = cnames.into_iter().filter(|(name, target)| !self.0.follows_target(name, target));
-        unfollowed.map(|(name, _)| name).collect()
-    }
-
-    /// The records to publish for the omitted levels among `owners` while they cannot be deleted. An empty level
-    /// therefore always gets a fallback CNAME, even if the publisher normally deletes empty levels.
-    pub fn omitted(self, owners: &[OwnerName]) -> Vec<RoutedName> {
-        let mut names: Vec<_> = owners.iter().filter_map(|owner| self.2.omitted_name(self.0, owner)).collect();
-        for wanted in &mut names {
-            repair_fallback(wanted, |_| self.1 == EmptyLevels::Climb);
-        }
-        self.with_routing(names)
-    }
-
-    fn with_routing(self, names: Vec<WantedName>) -> Vec<RoutedName> {
-        let mut policies = self.0.name_policies(&names);
-        let with_routing = |wanted: WantedName| {
-            // The routed sets at a delegation or its glue belong to the zone below.
-            let is_delegation = wanted.infrastructure == Some(Infrastructure::Delegation);
-            let mut routed = if is_delegation { Vec::new() } else { self.0.routed_sets(&wanted.owner) };
-            for set in &mut routed {
-                self.2.redirect(self.0, &wanted.apex, &mut set.rrset);
-            }
-            let policy = policies.remove(&wanted.owner).map(Arc::new);
-            let annotations = if wanted.record.is_some() { self.0.annotations_at(&wanted.owner) } else { None };
-            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new) }
-        };
-        names.into_iter().map(with_routing).collect()
-    }
-
-    fn select(self, apex: &OwnerName, names: impl FnOnce() -> Vec<WantedName>) -> Option<Vec<WantedName>> {
-        let mut names = self.0.apexes().any(|known| known == apex).then(names)?;
-        names.retain(|wanted| self.1 == EmptyLevels::Climb || !self.0.is_empty_level(wanted));
-        names.retain_mut(|wanted| self.2.apply(self.0, wanted));
-        Some(names)
-    }
-}
-
-impl WantedSource for EngineSource {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).all(apex))?
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        Some(self.wanted_of(apex, &[owner.clone()].into())?.pop())
-    }
-
-    fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).some(apex, owners))?
-    }
-
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).routed(apex, owners))?
-    }
-
-    fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).oldest_targets(owners))
-            .unwrap_or_default()
-    }
-
-    fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
-        let all = cnames.iter().map(|(name, _)| name.clone()).collect();
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).unfollowed(cnames)).unwrap_or(all)
-    }
-
-    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
-        self.read(|view| Delegation::of(view, zone, None))?
-    }
-
-    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
-        self.read(|view| view.failed_targets(owner)).unwrap_or_default()
-    }
-
-    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect_btree())
-            .unwrap_or_default()
-    }
-
-    fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
-        self.read(|view| NamesToPublish(view, self.empty_levels, &self.omitted).omitted(&owners)).unwrap_or_default()
-    }
-
-    fn cordoned_names(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.read(|view| view.cordoned_names(owners)).unwrap_or_default()
-    }
-
-    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.read(|view| self.omitted.withdrawn_names(view, owners)).unwrap_or_default()
-    }
-}
-
 impl Publishing {
     /// Starts the tasks. Call it on a runtime, and only after all sources have been read once: objects that are not
-    /// known yet must not look deleted.
+    /// known yet must not look deleted. `configure` can give each zone a lease, or make it a dry run.
     pub fn start(
-        destinations: Vec<Destination>,
-        manager: &ManagerId,
-        engine: &WithEngine,
-        leadership: &Arc<dyn Leadership>,
-        guard: GuardOptions,
-        timing: Timing,
-    ) -> Self {
-        let source = |levels| -> Arc<dyn WantedSource> { Arc::new(EngineSource::new(engine.clone(), levels)) };
-        Self::start_with(destinations, manager, source, leadership, guard, timing)
-    }
-
-    /// Like [`Publishing::start`], with any source of names for each destination.
-    pub fn start_with(
-        destinations: Vec<Destination>,
-        manager: &ManagerId,
-        source: impl Fn(EmptyLevels) -> Arc<dyn WantedSource>,
-        leadership: &Arc<dyn Leadership>,
-        guard: GuardOptions,
-        timing: Timing,
-    ) -> Self {
-        Self::start_at_site(
-            destinations,
-            manager,
-            |one| source(one.empty_levels),
-            leadership,
-            guard,
-            timing,
-            |zone| zone,
-        )
-    }
-
-    /// Like [`Publishing::start_with`]. `configure` can give each zone a lease, or make it a dry run.
-    pub fn start_at_site(
         destinations: Vec<Destination>,
         manager: &ManagerId,
         source: impl Fn(&Destination) -> Arc<dyn WantedSource>,
@@ -568,29 +369,5 @@ impl Publishing {
 
     fn of<'a>(&'a self, only: Option<&'a str>) -> impl Iterator<Item = &'a (String, OwnerName, ZoneHandle)> {
         self.zones.iter().filter(move |(publisher, _, _)| only.is_none_or(|only| only == publisher))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use mcdns_engine::Setup;
-
-    use super::*;
-
-    #[test]
-    fn many_names_are_read_under_one_lock() {
-        let (locked, engine) = (Arc::new(Mutex::new(0)), Engine::new(Setup::default()));
-        let count = locked.clone();
-        let with: WithEngine = Arc::new(move |read| {
-            *count.lock().expect("not poisoned") += 1;
-            read(&engine);
-        });
-        let source = EngineSource::new(with, EmptyLevels::Climb);
-        let name = |text: &str| OwnerName::parse(text).expect("a name");
-        let names = ["a.example.com", "b.example.com", "c.example.com"].map(name).into();
-        assert_eq!(source.wanted_of(&name("example.com"), &names), None, "there is no such zone");
-        assert_eq!(*locked.lock().expect("not poisoned"), 1);
     }
 }

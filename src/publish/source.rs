@@ -1,7 +1,6 @@
 //! The trait through which the publishing loop reads the desired records.
 //!
 //! A *level* is the global, regional or availability zone name of a service. A level is *empty* if it has no addresses.
-//! A *routed set* is a record set with a set identifier or routing properties, such as a weight.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,26 +14,13 @@ use mcdns_plan::WantedName;
 use crate::{Cause, RoutedName, delegation::Delegation};
 
 /// The source of a zone's desired records. It is queried again for every plan.
+///
+/// The program implements it once, for every [`ViewSource`](crate::ViewSource). The defaults describe a fixed list of
+/// names, as tests have.
 pub trait WantedSource: Send + Sync + 'static {
-    /// All names, with empty levels according to the publisher's settings; `None` if there is no such zone.
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>>;
-
-    /// One name, as in [`WantedSource::wanted_names`]. The outer option is `None` if there is no such zone.
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>>;
-
-    /// Like [`WantedSource::wanted_name`] for several names. It omits those that should not exist, and returns `None`
-    /// if there is no such zone. Override it if one query is cheaper than many.
-    fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        let names: Option<Vec<_>> = owners.iter().map(|owner| self.wanted_name(apex, owner)).collect();
-        Some(names?.into_iter().flatten().collect())
-    }
-
-    /// The given names, or all, with their routed sets; `None` if there is no such zone. The publishing loop calls this
-    /// method. By default, no name has routed sets.
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        let names = owners.map_or_else(|| self.wanted_names(apex), |owners| self.wanted_of(apex, owners))?;
-        Some(names.into_iter().map(RoutedName::from).collect())
-    }
+    /// The given names, or all; `None` if there is no such zone. Names that should not exist are left out, and empty
+    /// levels follow the publisher's settings.
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>>;
 
     /// Takes CNAMEs as pairs of name and target, and returns the names whose addresses would not follow that target.
     /// Their takeover is held.
@@ -112,16 +98,12 @@ pub trait WantedSource: Send + Sync + 'static {
         let _ = zone;
         None
     }
+}
 
-    /// The causes of changes that have not been passed to `PublishedZone::note_causes` yet. It is called after the
-    /// names are fetched, because those may include newer changes, which the deletion guard must count under the right
-    /// cause.
-    fn untold_causes(&self) -> BTreeMap<OwnerName, Arc<str>> {
-        BTreeMap::new()
-    }
-
-    /// Like [`WantedSource::untold_causes`], with typed causes instead of text.
-    fn pending_causes(&self) -> SortedMap<OwnerName, Cause> {
-        self.untold_causes().into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect()
+impl dyn WantedSource + '_ {
+    /// The plain records of one name; `None` if it should not exist, or there is no such zone.
+    pub(crate) fn name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<WantedName> {
+        let name = self.names(apex, Some(&[owner.clone()].into()))?.pop()?;
+        Some(name.wanted)
     }
 }

@@ -34,7 +34,7 @@ use mcdns_plan::{CurrentZone, GuardOptions, ManagerId, Plan, PlanOptions};
 use crate::{
     Cause, Destination, Leadership, Limitations, Neighbour, Publisher, Quarantined,
     cache::ProviderCache,
-    config::ZoneConfig,
+    config::{PendingCauses, ZoneConfig},
     delegation::Cuts,
     deletion_delay::DelayedDeletions,
     guard::DeletionGuard,
@@ -121,7 +121,8 @@ impl PublishedZone {
         Self { delayed: (!self.config.is_dry_run).then(DelayedDeletions::default), ..self }
     }
 
-    pub(crate) fn with_task(self) -> Self {
+    pub(crate) fn with_task(mut self, pending_causes: PendingCauses) -> Self {
+        self.config.pending_causes = pending_causes;
         Self { has_task: true, ..self.delaying_deletions() }
     }
 
@@ -222,7 +223,7 @@ impl PublishedZone {
     }
 
     /// Records why names have changed.
-    pub(crate) fn record_changed(&mut self, causes: Vec<(OwnerName, Cause)>) {
+    pub fn record_changed(&mut self, causes: Vec<(OwnerName, Cause)>) {
         if let Some(lease) = self.lease() {
             lease.record_names(causes.iter().map(|(name, _)| name), Knowledge::Changed);
         }
@@ -232,17 +233,6 @@ impl PublishedZone {
     /// Records why names are checked without having changed.
     pub(crate) fn record_rechecked(&mut self, causes: impl IntoIterator<Item = (OwnerName, Cause)>) {
         self.guard.fill_causes(causes);
-    }
-
-    /// Records why names have changed, because the deletion guard counts per cause. A held name keeps its original
-    /// cause; otherwise a mass deletion could be split into small ones that pass the guard.
-    pub fn note_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
-        self.record_changed(causes.into_iter().map(|(name, text)| (name, Cause::from_released(text))).collect());
-    }
-
-    /// Records a cause only for names that have none yet. Use it for names that are checked without having changed.
-    pub fn fill_causes(&mut self, causes: impl IntoIterator<Item = (OwnerName, Arc<str>)>) {
-        self.record_rechecked(causes.into_iter().map(|(name, text)| (name, Cause::from_released(text))));
     }
 
     pub(crate) fn config(&self) -> &ZoneConfig {

@@ -28,7 +28,7 @@ use mcdns_model::{
 use mcdns_plan::{GuardOptions, ManagerId, WantedName};
 use mcdns_publish::{
     Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
-    Timing, WantedSource, ZoneReport,
+    Timing, ViewSource, WantedSource, ZoneReport,
     delegation::Delegation,
     lease::{SiteView, ZoneLease},
 };
@@ -158,7 +158,7 @@ impl Publishers {
         };
         let timing = Timing::default();
         let publishing =
-            Publishing::start_at_site(destinations, &self.manager, source, &self.leadership, guard, timing, configure)
+            Publishing::start(destinations, &self.manager, source, &self.leadership, guard, timing, configure)
                 .with_views(self.views.clone());
         self.changes = Some(self.runtime.publishing.get_or_init(|| publishing).changes());
         self.deadline = None;
@@ -281,88 +281,16 @@ struct DesiredNames {
     incomplete: watch::Receiver<Option<String>>,
 }
 
-impl DesiredNames {
-    /// Reads the publisher's view.
-    fn read<T: Send + 'static>(&self, read: impl FnOnce(&ServedView<'_>) -> T + Send + 'static) -> Option<T> {
-        let (views, publisher) = (self.views.clone(), self.publisher.clone());
-        self.runtime.blocking_view(move |state| views.engine(state.engine(), &publisher).map(|view| read(&view)))?
-    }
-
-    /// Reads the names that the publisher's settings select from its view.
+impl ViewSource for DesiredNames {
     fn select<T: Send + 'static>(&self, read: impl FnOnce(NamesToPublish<'_>) -> T + Send + 'static) -> Option<T> {
         let (views, publisher, empty_levels) = (self.views.clone(), self.publisher.clone(), self.empty_levels);
-        self.read(move |view| read(NamesToPublish(view, empty_levels, views.omitted(&publisher))))
-    }
-}
-
-impl WantedSource for DesiredNames {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        let apex = apex.clone();
-        self.select(move |names| names.all(&apex))?
+        self.runtime.blocking_view(move |state| {
+            let view = views.engine(state.engine(), &publisher)?;
+            Some(read(NamesToPublish(&view, empty_levels, views.omitted(&publisher))))
+        })?
     }
 
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        Some(self.wanted_of(apex, &[owner.clone()].into())?.pop())
-    }
-
-    fn wanted_of(&self, apex: &OwnerName, owners: &BTreeSet<OwnerName>) -> Option<Vec<WantedName>> {
-        let (apex, owners) = (apex.clone(), owners.clone());
-        self.select(move |names| names.some(&apex, &owners))?
-    }
-
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        let (apex, owners) = (apex.clone(), owners.cloned());
-        self.select(move |names| names.routed(&apex, owners.as_ref()))?
-    }
-
-    fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {
-        self.select(move |names| names.oldest_targets(owners)).unwrap_or_default()
-    }
-
-    fn unfollowed_cnames(&self, cnames: Vec<(OwnerName, OwnerName)>) -> Vec<OwnerName> {
-        let all = cnames.iter().map(|(name, _)| name.clone()).collect();
-        self.select(move |names| names.unfollowed(cnames)).unwrap_or(all)
-    }
-
-    fn omitted_names(&self, owners: Vec<OwnerName>) -> Vec<RoutedName> {
-        self.select(move |names| names.omitted(&owners)).unwrap_or_default()
-    }
-
-    fn cordoned_names(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.select(move |NamesToPublish(view, ..)| view.cordoned_names(owners)).unwrap_or_default()
-    }
-
-    fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        let owners = owners.clone();
-        self.select(move |NamesToPublish(view, _, omitted)| omitted.withdrawn_names(view, &owners)).unwrap_or_default()
-    }
-
-    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        self.read(|view| owners.into_iter().filter(|name| view.allows_no_endpoints(name)).collect_btree())
-            .unwrap_or_default()
-    }
-
-    fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
-        let read = move |view: &ServedView<'_>| {
-            owners
-                .into_iter()
-                .filter_map(|name| view.namespace_of(&name).map(|namespace| (name, namespace)))
-                .collect_btree()
-        };
-        self.read(read).unwrap_or_default()
-    }
-
-    fn known_targets(&self, owners: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {
-        let owners = owners.cloned();
-        self.read(move |view| view.known_targets(owners.as_ref())).unwrap_or_default()
-    }
-
-    fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {
-        let owner = owner.clone();
-        self.read(move |view| view.failed_targets(&owner)).unwrap_or_default()
-    }
-
-    fn policies_newer_than(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
+    fn newer_policies(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         let newer = self.runtime.blocking_view(move |state| {
             policies.retain(|policy| state.sites().digests.policy_version(policy) > Some(version));
             policies
@@ -370,12 +298,12 @@ impl WantedSource for DesiredNames {
         newer.unwrap_or_default()
     }
 
-    fn delegation(&self, zone: &OwnerName) -> Option<Delegation> {
+    fn delegation_of(&self, zone: &OwnerName) -> Option<Delegation> {
         let (views, publisher, zone) = (self.views.clone(), self.publisher.clone(), zone.clone());
         self.runtime.blocking_view(move |state| delegations::desired(state, &views, &publisher, &zone))?
     }
 
-    fn incomplete(&self) -> Option<String> {
+    fn why_incomplete(&self) -> Option<String> {
         self.incomplete.borrow().clone()
     }
 }

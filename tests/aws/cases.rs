@@ -1,13 +1,11 @@
 //! The cases: the shared publisher suite, which includes lease fencing, and those that are specific to Route 53.
 
 use anyhow::{Context as _, Result, ensure};
+use battery::{RoutedRecords, Subject as _, TestSite, wish};
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{Content, ManagerId, RecordSet, to_text};
-use mcdns_publish::{
-    PublishError,
-    battery::{self, RoutedRecords, Subject as _, TestSite, wish},
-};
+use mcdns_publish::PublishError;
 use mcdns_route53::direct::{ChangeAction, RawSet};
 use tools::console::say;
 

@@ -8,10 +8,11 @@ use std::{
 };
 
 use anyhow::{Error, Result, ensure};
+use battery::Subject;
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_plan::{ManagerId, RecordSet};
-use mcdns_publish::{PublishError, Publisher, battery::Subject, lease::is_lease_label};
+use mcdns_publish::{PublishError, Publisher, lease::is_lease_label};
 use mcdns_route53::direct::{ChangeAction, DirectZone, RawSet};
 use serde_json::Value;
 

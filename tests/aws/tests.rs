@@ -2,8 +2,8 @@
 
 use std::{fs, process::Command};
 
+use battery::{TestSite, Wishes};
 use mcdns_dns::OwnerName;
-use mcdns_publish::battery::{TestSite, Wishes};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::{

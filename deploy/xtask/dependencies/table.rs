@@ -371,7 +371,7 @@ pub(super) const RULES: &[CrateRules] = &[
         directory: "providers/*",
         may_use: CrateSet::PureAnd(&["src/aws", "src/etcd", "src/publish", "src/skydns", "src/backoff"]),
         // Simulations read annotated Services from a directory, as the program does.
-        tests_may_use: CrateSet::These(&["tests/support", "src/sources"]),
+        tests_may_use: CrateSet::These(&["tests/battery", "tests/support", "src/sources"]),
         purpose: Purpose::Product,
         banned: &[KUBERNETES, PRESENTATION],
         banned_transitively: &[],

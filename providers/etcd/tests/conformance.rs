@@ -4,14 +4,12 @@
 
 use std::sync::Arc;
 
+use battery::{Subject, Trouble};
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd::Etcd;
 use mcdns_plan::{ManagerId, Ownership, RecordSet};
-use mcdns_publish::{
-    Publisher,
-    battery::{self, Subject, Trouble},
-};
+use mcdns_publish::Publisher;
 use mcdns_skydns::{Prefix, Service};
 use serde_json::json;
 use support::{

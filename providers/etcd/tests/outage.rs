@@ -3,20 +3,20 @@
 #![allow(clippy::panic, reason = "test helpers fail by panicking")]
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
+use battery::{TestSite, Wishes, stored_form, wish};
 use etcd_client::{DeleteOptions, GetOptions};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_etcd::Etcd;
 use mcdns_plan::{Change, GuardOptions, ManagerId, PlanOptions, WantedName};
 use mcdns_publish::{
-    Batch, Outcome, PublishError, PublishedZone, Publisher, ReadName, Timing, WantedSource, ZoneHandle, ZoneReport,
-    battery::{TestSite, Wishes, stored_form, wish},
-    start,
+    Batch, Outcome, PublishError, PublishedZone, Publisher, ReadName, RoutedName, Timing, WantedSource, ZoneHandle,
+    ZoneReport, start,
 };
 use serde_json::{Value, json};
 use support::{
@@ -43,12 +43,8 @@ fn manager() -> ManagerId {
 struct Source(Mutex<Wishes>);
 
 impl WantedSource for Source {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.lock().expect("an unpoisoned lock").wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.0.lock().expect("an unpoisoned lock").wanted_name(apex, owner)
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.0.lock().expect("an unpoisoned lock").names(apex, owners)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Tests the format of keys and values, and that records survive a round trip.
 
+use battery::{random_zone, wish};
 use mcdns_model::steering::Target as SteeringTarget;
 use mcdns_plan::{CurrentName, RecordSet};
-use mcdns_publish::battery::{random_zone, wish};
 
 use super::*;
 

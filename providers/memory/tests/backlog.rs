@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use battery::wish;
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
@@ -19,7 +20,7 @@ use mcdns_plan::{
 };
 use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, Outcome, PublishError, PublishedZone, Publisher, ReadName, Reviewed,
-    RoutedName, Scope, Timing, Translation, Unpublishable, WantedSource, ZoneHandle, battery::wish, start,
+    RoutedName, Scope, Timing, Translation, Unpublishable, WantedSource, ZoneHandle, start,
 };
 use proptest::{collection::vec, prelude::*};
 use tokio::{
@@ -124,15 +125,14 @@ impl Fixture {
 }
 
 impl WantedSource for Fixture {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let mut state = self.state();
-        state.lookups += state.wanted.len();
-        Some(state.wanted.values().filter(|one| one.apex == *apex).cloned().collect())
-    }
-
-    fn wanted_name(&self, _: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.state().lookups += 1;
-        Some(self.state().wanted.get(owner).cloned())
+        state.lookups += owners.map_or(state.wanted.len(), BTreeSet::len);
+        let names: Vec<_> = match owners {
+            Some(owners) => owners.iter().filter_map(|owner| state.wanted.get(owner)).collect(),
+            None => state.wanted.values().filter(|one| one.apex == *apex).collect(),
+        };
+        Some(names.into_iter().cloned().map(RoutedName::from).collect())
     }
 }
 

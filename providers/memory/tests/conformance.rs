@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
+use battery::{Subject, Trouble};
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_memory::{Fault, Memory, Store};
 use mcdns_plan::{ManagerId, RecordSet};
-use mcdns_publish::{
-    Publisher,
-    battery::{self, Subject, Trouble},
-};
+use mcdns_publish::Publisher;
 
 struct InMemory {
     apex: OwnerName,

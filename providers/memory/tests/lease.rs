@@ -6,6 +6,7 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
+use battery::{TestSite, Wishes};
 use futures::FutureExt as _;
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
@@ -16,8 +17,7 @@ use mcdns_model::{
 };
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, RecordSet};
 use mcdns_publish::{
-    PublishError, PublishedZone, Scope, Timing, ZoneHandle, ZoneReport,
-    battery::{TestSite, Wishes},
+    Cause, PublishError, PublishedZone, Scope, Timing, ZoneHandle, ZoneReport,
     lease::{Gap, LeaseRecord, LinkedSite, record_name, to_txt},
     start,
 };
@@ -275,7 +275,7 @@ async fn an_older_configuration_replaces_only_records_that_have_changed_here() {
     for site in [&mut b, &mut c] {
         set_reachable(site, "bc");
         assert!(site.run(100).await);
-        site.zone.note_causes([(name("own"), "edited".into())]);
+        site.zone.record_changed([(name("own"), Cause::Event("edited".into()))].into());
         site.publish(&older).await;
         assert_eq!(all(), ["192.0.2.2", "", "192.0.2.9"]);
     }
@@ -308,7 +308,7 @@ async fn a_change_from_a_report_that_arrives_outdated_is_not_published() {
         assert!(site.run(40).await);
         let report = peer(site, "a");
         (report.sequence, report.config.0) = (version.into(), version.into());
-        site.zone.note_causes([(name("www"), "edited".into())]);
+        site.zone.record_changed([(name("www"), Cause::Event("edited".into()))].into());
         site.publish(&www(version)).await;
         assert_eq!(published(&store, "www"), "192.0.2.3");
     }
@@ -373,7 +373,7 @@ async fn a_site_that_was_restored_to_before_a_link_keeps_its_records_and_yields(
         }
         assert_eq!((sites[0].run(38).await, sites[0].run(30).await), (!has_restarted, true));
         let (www, all) = (desired(&["www 60 A 192.0.2.1"]), || ["new", "www"].map(|label| published(&store, label)));
-        sites[0].zone.note_causes([(name("new"), "its Site is gone".into())]);
+        sites[0].zone.record_changed([(name("new"), Cause::Event("its Site is gone".into()))].into());
         sites[0].publish(&www).await;
         assert_eq!(all(), ["192.0.2.3", "192.0.2.1 192.0.2.3"]);
         assert_eq!((sites[0].lease.status().gap, lease(&store).sites.contains_key("c")), (Some(Gap::Link), is_server));

@@ -3,15 +3,12 @@
 
 use std::sync::Arc;
 
+use battery::{Wishes, wish};
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_memory::{Memory, Store};
 use mcdns_model::Timestamp;
 use mcdns_plan::{Group, GuardOptions, PlanOptions, Policy, RecordSet, type_family};
-use mcdns_publish::{
-    PublishedZone, Scope,
-    battery::{Wishes, wish},
-    ownership::TxtRegistry,
-};
+use mcdns_publish::{PublishedZone, Scope, ownership::TxtRegistry};
 use proptest::{
     prelude::*,
     sample::{select, subsequence},

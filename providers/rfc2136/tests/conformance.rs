@@ -8,13 +8,11 @@ use std::{
     },
 };
 
+use battery::{Subject, Trouble, wish};
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_plan::{ManagerId, RecordSet};
-use mcdns_publish::{
-    Publisher,
-    battery::{self, Subject, Trouble, wish},
-};
+use mcdns_publish::Publisher;
 use rstest::rstest;
 use support::{
     primary::{Kind, Primary},

@@ -4,9 +4,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use battery::Wishes;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, Plan, PlanOptions};
-use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
+use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;
 use support::primary::{Kind, Primary, SECRET};

@@ -5,13 +5,10 @@ use std::{
     sync::Arc,
 };
 
+use battery::{TestSite, Wishes, stored_form, wish};
 use mcdns_dns::OwnerName;
 use mcdns_plan::{Change, CurrentZone, Desired, PlanOptions, plan};
-use mcdns_publish::{
-    Applied, Leadership, PublishError, Publisher, apply_changes,
-    battery::{TestSite, Wishes, stored_form, wish},
-    lease::record_name,
-};
+use mcdns_publish::{Applied, Leadership, PublishError, Publisher, apply_changes, lease::record_name};
 use rstest::rstest;
 use support::{
     primary::{FORBIDDEN, Kind, Options, Primary, SECRET},

@@ -1,19 +1,17 @@
 //! Tests that a failover is published promptly while many other names are looked up or refused.
 
 use std::{
+    collections::BTreeSet,
     net::SocketAddr,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
+use battery::{Wishes, wish};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_plan::{GuardOptions, PlanOptions, WantedName};
-use mcdns_publish::{
-    PublishedZone, Timing, WantedSource, ZoneHandle,
-    battery::{Wishes, wish},
-    start,
-};
+use mcdns_publish::{PublishedZone, RoutedName, Timing, WantedSource, ZoneHandle, start};
 use rstest::rstest;
 use support::{
     primary::{FORBIDDEN, Kind, Primary},
@@ -27,12 +25,8 @@ use super::{APEX, manager, name, open};
 struct Source(Mutex<Wishes>);
 
 impl WantedSource for Source {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.lock().unwrap().wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.0.lock().unwrap().wanted_name(apex, owner)
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.0.lock().unwrap().names(apex, owners)
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use battery::Wishes;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
+use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use support::primary::{Kind, Options, Primary};
 use tokio::sync::watch;

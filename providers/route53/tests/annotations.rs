@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use battery::TestSite;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::{
@@ -16,7 +17,7 @@ use mcdns_model::{
     steering::Target,
 };
 use mcdns_plan::{GuardOptions, Plan, PlanOptions, Urgency, WantedName, to_text, urgencies};
-use mcdns_publish::{EngineSource, PublishedZone, RoutedName, Scope, Timing, WantedSource, battery::TestSite};
+use mcdns_publish::{EngineSource, PublishedZone, RoutedName, Scope, Timing, WantedSource};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{RecordSet, Routing};
@@ -145,16 +146,8 @@ struct IncompleteSource {
 }
 
 impl WantedSource for IncompleteSource {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.source.wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.source.wanted_name(apex, owner)
-    }
-
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.source.routed_names(apex, owners)
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.source.names(apex, owners)
     }
 
     fn incomplete(&self) -> Option<String> {

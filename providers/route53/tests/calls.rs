@@ -6,12 +6,12 @@ use std::{
     time::Duration,
 };
 
+use battery::{Wishes, stored_form};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_plan::{Change, Group, GuardOptions, PlanOptions, WantedName};
 use mcdns_publish::{
-    Batch, Leadership, Outcome, PublishError, PublishedZone, Scope, WantedSource, ZoneReport,
-    battery::{Wishes, stored_form},
+    Batch, Leadership, Outcome, PublishError, PublishedZone, RoutedName, Scope, WantedSource, ZoneReport,
 };
 use rstest::rstest;
 use serde_json::json;
@@ -253,12 +253,8 @@ async fn change_often(fixture: &Fixture, holds: &dyn Fn(u64) -> bool) -> u64 {
 struct MutableSource(Mutex<Wishes>);
 
 impl WantedSource for MutableSource {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.lock().expect("an unpoisoned lock").wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.0.lock().expect("an unpoisoned lock").wanted_name(apex, owner)
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.0.lock().expect("an unpoisoned lock").names(apex, owners)
     }
 }
 

@@ -2,13 +2,11 @@
 
 use std::sync::{Arc, OnceLock};
 
+use battery::{Subject, Trouble};
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
 use mcdns_plan::{ManagerId, RecordSet};
-use mcdns_publish::{
-    Publisher,
-    battery::{self, Subject, Trouble},
-};
+use mcdns_publish::Publisher;
 use serde_json::json;
 use support::route53::{self, Fault};
 use tokio::task::JoinSet;

@@ -1,17 +1,17 @@
 //! Tests the `delegate` setting, which publishes the NS records and glue of `gslb.example.com` in the hosted zone
 //! `example.com`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use battery::{TestSite, Wishes};
 use mcdns_dns::OwnerName;
 use mcdns_engine::EmptyLevels;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions, WantedName};
-use mcdns_publish::{
-    Destination, PublishedZone, Scope, WantedSource,
-    battery::{TestSite, Wishes},
-    delegation::Delegation,
-};
+use mcdns_publish::{Destination, PublishedZone, RoutedName, Scope, WantedSource, delegation::Delegation};
 use rstest::rstest;
 use serde_json::json;
 use support::{random::Rng, route53::RecordSet};
@@ -28,13 +28,11 @@ const DELEGATED: [&str; 2] = ["gslb.example.com. NS ns1.gslb.example.com.", "ns1
 struct Source(Option<Delegation>, Wishes);
 
 impl WantedSource for Source {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let is_in_child = |wanted: &WantedName| self.0.is_some() && wanted.owner.is_at_or_below(&name(ZONE));
-        Some(self.1.0.values().filter(|wanted| is_in_child(wanted) == (*apex == name(ZONE))).cloned().collect())
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        Some(self.wanted_names(apex)?.into_iter().find(|wanted| wanted.owner == *owner))
+        let mut names = self.1.names(apex, owners)?;
+        names.retain(|one| is_in_child(&one.wanted) == (*apex == name(ZONE)));
+        Some(names)
     }
 
     fn delegation(&self, _: &OwnerName) -> Option<Delegation> {

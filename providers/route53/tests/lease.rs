@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use battery::TestSite;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName,
@@ -12,7 +13,7 @@ use mcdns_model::{
     traffic::{ExternalTarget, Policy},
 };
 use mcdns_plan::WantedName;
-use mcdns_publish::{EngineSource, RoutedName, WantedSource, battery::TestSite};
+use mcdns_publish::{EngineSource, RoutedName, WantedSource};
 use support::route53::{Action, Fault};
 
 use crate::{
@@ -109,16 +110,8 @@ async fn a_lease_with_another_ttl_quarantines_no_name() {
 struct Versioned(EngineSource, i64);
 
 impl WantedSource for Versioned {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.0.wanted_name(apex, owner)
-    }
-
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        self.0.routed_names(apex, owners)
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        self.0.names(apex, owners)
     }
 
     fn failed_targets(&self, owner: &OwnerName) -> BTreeSet<Target> {

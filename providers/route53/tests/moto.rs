@@ -13,8 +13,9 @@ use aws_smithy_http_client::{
     Builder,
     tls::{Provider, rustls_provider::CryptoMode},
 };
+use battery::Wishes;
 use mcdns_plan::Ownership;
-use mcdns_publish::{Scope, battery::Wishes};
+use mcdns_publish::Scope;
 use serde_json::json;
 use support::moto::Moto;
 

@@ -1,6 +1,7 @@
 //! Tests that neither credentials nor records from before a failure are relied on afterwards.
 
-use mcdns_publish::{PublishError, Scope, battery::Wishes, lease::Swap};
+use battery::Wishes;
+use mcdns_publish::{PublishError, Scope, lease::Swap};
 use rstest::rstest;
 use serde_json::json;
 use support::route53::Fault;

@@ -387,8 +387,14 @@ async fn the_leader_confirms_a_drain_once_its_changes_have_propagated() {
         empty_levels: EmptyLevels::Climb,
     };
     let (leadership, guard): (Arc<dyn Leadership>, _) = (Arc::new(leads), GuardOptions::default());
-    let publishing =
-        Publishing::start(vec![destination], &manager(), &federation.shared(), &leadership, guard, Timing::default());
+    let publishing = battery::start_publishing(
+        vec![destination],
+        &manager(),
+        &federation.shared(),
+        &leadership,
+        guard,
+        Timing::default(),
+    );
     until(|| publishing.reports()[0].in_sync).await;
 
     // Route 53 fails at first, and then keeps the change pending.

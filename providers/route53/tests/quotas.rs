@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use battery::TestSite;
 use mcdns_engine::EmptyLevels;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{Destination, Leadership, Publishing, Scope, Timing, battery::TestSite};
+use mcdns_publish::{Destination, Leadership, Publishing, Scope, Timing};
 use rstest::rstest;
 use serde_json::json;
 use support::route53::Fault;
@@ -146,8 +147,14 @@ async fn a_name_that_waits_for_checks_answers_and_fails_over(
         empty_levels: EmptyLevels::Omit,
     };
     let (leadership, guard): (Arc<dyn Leadership>, _) = (Arc::new(watch::channel(true).1), GuardOptions::default());
-    let publishing =
-        Publishing::start(vec![destination], &manager(), &federation.shared(), &leadership, guard, Timing::default());
+    let publishing = battery::start_publishing(
+        vec![destination],
+        &manager(),
+        &federation.shared(),
+        &leadership,
+        guard,
+        Timing::default(),
+    );
     until(|| fixture.global("") == "1 75%, 2 25%").await;
     assert_eq!(fixture.calls("DeleteHealthCheck"), 0);
     for (failing, expected) in [(&["52.0.0.1"][..], "2 100%"), (&["52.0.0.1", "52.0.0.2"], "3 100%")] {

@@ -1,7 +1,8 @@
 //! Tests the stored record sets and the change batches for aliases, routing policies and ownership.
 
+use battery::Wishes;
 use mcdns_plan::{Ownership, PlanOptions};
-use mcdns_publish::{Scope, battery::Wishes};
+use mcdns_publish::Scope;
 use serde_json::json;
 use support::route53::{Action, RecordSet, Routing};
 

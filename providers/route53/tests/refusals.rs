@@ -1,7 +1,8 @@
 //! Tests rejected, denied, failed and malformed calls: the error is reported, and unaffected names are published.
 
+use battery::Wishes;
 use mcdns_plan::SkipReason;
-use mcdns_publish::{PublishError, Scope, battery::Wishes};
+use mcdns_publish::{PublishError, Scope};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Fault, RecordSet};

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use battery::RoutedRecords;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, Plan, PlanOptions};
-use mcdns_publish::{PublishedZone, Scope, battery::RoutedRecords};
+use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;
 use support::route53::{RecordSet, Routing};

@@ -1,7 +1,8 @@
 //! Tests the requests that fail over a name with client rules: what they cost, and when Route 53 refuses them.
 
+use battery::TestSite;
 use mcdns_model::Timestamp;
-use mcdns_publish::{Scope, battery::TestSite};
+use mcdns_publish::Scope;
 use rstest::rstest;
 use serde_json::json;
 use support::random::Rng;

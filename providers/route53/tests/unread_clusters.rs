@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_dns::OwnerName;
 use mcdns_model::{Timestamp, steering::Target};
 use mcdns_plan::WantedName;
-use mcdns_publish::{Scope, WantedSource};
+use mcdns_publish::{RoutedName, Scope, WantedSource};
 use rstest::rstest;
 
 use crate::{
@@ -25,12 +25,8 @@ pub(crate) struct Lost {
 }
 
 impl WantedSource for Lost {
-    fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {
+    fn names(&self, _: &OwnerName, _: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         Some(Vec::new())
-    }
-
-    fn wanted_name(&self, _: &OwnerName, _: &OwnerName) -> Option<Option<WantedName>> {
-        Some(None)
     }
 
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {

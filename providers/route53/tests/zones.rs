@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use battery::Wishes;
 use mcdns_plan::Infrastructure;
-use mcdns_publish::{Neighbour, PublishError, Scope, battery::Wishes};
+use mcdns_publish::{Neighbour, PublishError, Scope};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Fault, RecordSet};

@@ -1,8 +1,9 @@
 //! Tests that an outage is distinguished from a refused record, with fakes of external-dns's Azure and Cloudflare
 //! providers. Each uses one status code for both. Only a refused name may be *quarantined*: retried after a long delay.
 
+use battery::Wishes;
 use mcdns_model::Timestamp;
-use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
+use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;
 

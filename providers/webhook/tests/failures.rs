@@ -3,12 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use super::fixture::{Behaviour, FakeProvider, Fault, MEDIA_TYPE};
+use battery::{Wishes, stored_form, wish};
 use mcdns_dns::OwnerName;
 use mcdns_plan::{Change, Group, PlanOptions};
-use mcdns_publish::{
-    Batch, Leadership, Outcome, PublishError, PublishedZone, Publisher, Scope,
-    battery::{Wishes, stored_form, wish},
-};
+use mcdns_publish::{Batch, Leadership, Outcome, PublishError, PublishedZone, Publisher, Scope};
 use rstest::rstest;
 use serde_json::{Value, json};
 use tokio::{

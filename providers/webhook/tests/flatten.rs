@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use battery::Wishes;
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
-use mcdns_publish::{PublishedZone, Scope, Step, battery::Wishes};
+use mcdns_publish::{PublishedZone, Scope, Step};
 use rstest::rstest;
 use serde_json::json;
 

@@ -4,13 +4,11 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use battery::{TestSite, Wishes};
 use mcdns_dns::OwnerName;
 use mcdns_model::steering::{ClusterTarget, Target};
 use mcdns_plan::{ManagerId, WantedName};
-use mcdns_publish::{
-    WantedSource,
-    battery::{TestSite, Wishes},
-};
+use mcdns_publish::{RoutedName, WantedSource};
 use serde_json::json;
 
 use super::fixture::{Behaviour, FakeProvider};
@@ -80,23 +78,19 @@ fn addresses(text: &str) -> impl Iterator<Item = IpAddr> {
 }
 
 impl WantedSource for Workload {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let (v6, v4): (Vec<_>, _) = self.0.split_whitespace().partition(|address| address.contains(':'));
         let families = [("A", v4), ("AAAA", v6)].into_iter().filter(|(_, data)| !data.is_empty());
         let lines: Vec<_> =
             families.map(|(family, data)| format!("www.svc 60 {family} {}", data.join(" / "))).collect();
         let mut names =
-            Wishes::of(apex, &lines.iter().map(String::as_str).collect::<Vec<_>>()).ok()?.wanted_names(apex)?;
+            Wishes::of(apex, &lines.iter().map(String::as_str).collect::<Vec<_>>()).ok()?.names(apex, owners)?;
         for name in &mut names {
             let target =
                 |one| ClusterTarget { cluster: "c1".into(), target: Target::Address(one), addresses: [one].into() };
-            name.targets = addresses(self.0).map(target).collect();
+            name.wanted.targets = addresses(self.0).map(target).collect();
         }
         Some(names)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        Some(self.wanted_names(apex)?.into_iter().find(|name| name.owner == *owner))
     }
 
     fn failed_targets(&self, _: &OwnerName) -> BTreeSet<Target> {

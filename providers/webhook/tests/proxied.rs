@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use battery::Wishes;
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions, to_text};
-use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
+use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;
 

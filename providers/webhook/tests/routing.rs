@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use battery::RoutedRecords;
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
-use mcdns_publish::{PublishedZone, Scope, battery::RoutedRecords};
+use mcdns_publish::{PublishedZone, Scope};
 use serde_json::{Value, json};
 
 use super::fixture::{Behaviour, FakeProvider};

@@ -61,7 +61,7 @@ fn resolve_fallback(zone: &ZoneConfig, source: &dyn WantedSource, name: &WantedN
     let target = rdata_target(RecordType::CNAME, name.rrset(RecordType::CNAME)?.data().first()?)?;
     let global = global_name(zone, &name.owner).filter(|_| target.label_count() < name.owner.label_count())?;
     let target = (target == global || global_name(zone, &target) == Some(global)).then_some(target)?;
-    let above = source.wanted_name(zone.zone_of(&target), &target)??;
+    let above = source.name(zone.zone_of(&target), &target)?;
     let has_addresses = above.rrset(RecordType::A).or(above.rrset(RecordType::AAAA)).is_some();
     if has_addresses { Some(above) } else { resolve_fallback(zone, source, &above) }
 }

@@ -56,7 +56,7 @@ pub(super) fn handover_changes(
 
 /// All names of the child zone, as names of the parent.
 pub(crate) fn handover_names(zone: &ZoneConfig, source: &dyn WantedSource, cut: &OwnerName) -> Option<Vec<RoutedName>> {
-    let mut names = source.routed_names(cut, None)?;
+    let mut names = source.names(cut, None)?;
     for RoutedName { wanted, .. } in &mut names {
         if wanted.owner == *cut {
             wanted.rrsets.retain(|rrset| !matches!(rrset.record_type, RecordType::SOA | RecordType::NS));

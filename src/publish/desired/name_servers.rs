@@ -32,7 +32,7 @@ pub(super) fn protect_name_servers(
     }
     // Report each protected name as skipped, unless it is only the generated address record of one of mcdns's own name
     // servers, which the provider does not need.
-    let wanted = |name: &OwnerName| source.wanted_name(&zone.apex, name).flatten();
+    let wanted = |name: &OwnerName| source.name(&zone.apex, name);
     let own_apex = wanted(&zone.apex).map(|apex| Group::of_rrsets(apex.owner, &apex.rrsets));
     let own_servers = name_servers(own_apex.iter().flat_map(Group::sets));
     for owner in spared {

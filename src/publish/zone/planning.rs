@@ -37,21 +37,6 @@ impl PublishedZone {
         self.plan_from(&list_own_names(&self.config).await?, source, now).await
     }
 
-    /// Like [`PublishedZone::preview`], with the result of the last [`PublishedZone::begin_preview`].
-    ///
-    /// # Errors
-    ///
-    /// The zone could not be read.
-    pub async fn preview_of(
-        &mut self,
-        source: &dyn WantedSource,
-        listing: Result<CurrentZone, PublishError>,
-        now: Timestamp,
-    ) -> Result<Plan, PublishError> {
-        let read = self.end_preview(listing)?;
-        self.plan_from(&read, source, now).await
-    }
-
     /// Like [`PublishedZone::preview`], for records that the caller has read.
     pub(crate) async fn plan_from(
         &self,
@@ -392,7 +377,7 @@ impl PublishedZone {
         let Inputs { zone, source, names, .. } = inputs;
         let mut draft = Draft::new(inputs, || match handover {
             Some(cut) => handover_names(zone, source, cut),
-            None => source.routed_names(&zone.apex, names),
+            None => source.names(&zone.apex, names),
         });
         draft.exclude(&colocated_zones(zone).await?);
         let mut servers = SortedMap::new();

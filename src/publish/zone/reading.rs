@@ -56,7 +56,7 @@ impl PublishedZone {
         self.list_zone()
     }
 
-    /// Like [`PublishedZone::begin_reading`], for [`PublishedZone::preview_of`].
+    /// Like [`PublishedZone::begin_reading`], for a preview.
     pub fn begin_preview(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
         self.cache.begin_preview();
         self.list_zone()

@@ -220,7 +220,7 @@ impl PublishedZone {
             return Vec::new();
         }
         let refused = applied.refused.keys().cloned().collect_btree();
-        let names = source.routed_names(&self.config.apex, Some(&refused)).unwrap_or_default();
+        let names = source.names(&self.config.apex, Some(&refused)).unwrap_or_default();
         names.into_iter().filter(|name| name.annotations.is_some()).map(|name| name.wanted.owner).collect()
     }
 
@@ -314,7 +314,7 @@ impl PublishedZone {
     /// Whether a name that has changed since the last plan needs an urgent change, outside the namespace `except`.
     async fn has_unplanned_failover(&self, source: &dyn WantedSource, except: Option<&Lane>) -> bool {
         let Some(current) = self.cache.current() else { return false };
-        let mut names = source.pending_causes();
+        let mut names = (self.config.pending_causes)();
         names.retain(|name, _| current.names.get(name).is_some_and(|one| one.ownership == Ownership::Ours));
         if let Some(except) = except
             && !names.is_empty()

@@ -7,13 +7,12 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, bail, ensure};
+use battery::Wishes;
 use interop::CoreDns;
 use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{
-    Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine, battery::Wishes,
-};
+use mcdns_publish::{Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine};
 use serde_json::json;
 use support::{
     etcd::Etcd,
@@ -73,7 +72,7 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let (_leading, leads) = watch::channel(true);
     let leads: Arc<dyn Leadership> = Arc::new(leads);
     let (guard, timing) = (GuardOptions { percent: 100, ..GuardOptions::default() }, Timing::default());
-    let publishing = Publishing::start(vec![destination], &manager()?, &with, &leads, guard, timing);
+    let publishing = battery::start_publishing(vec![destination], &manager()?, &with, &leads, guard, timing);
     let mut changes = publishing.changes();
     while !publishing.reports().iter().all(|zone| zone.in_sync) {
         tokio::time::timeout(6 * DEADLINE, changes.changed()).await.context("nothing is published")?;

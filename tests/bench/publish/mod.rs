@@ -10,9 +10,9 @@ mod skydns;
 use std::net::Ipv4Addr;
 
 use anyhow::anyhow;
+use battery::{Wishes, wish};
 use mcdns_dns::OwnerName;
 use mcdns_plan::ManagerId;
-use mcdns_publish::battery::{Wishes, wish};
 use support::federation::APEX;
 
 use crate::{Setup, report::Report};

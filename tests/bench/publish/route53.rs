@@ -8,13 +8,11 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
+use battery::{Wishes, wish};
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{
-    PublishedZone, Publisher, Scope, Step,
-    battery::{Wishes, wish},
-};
+use mcdns_publish::{PublishedZone, Publisher, Scope, Step};
 use serde_json::{Value, json};
 use support::{
     federation::APEX,

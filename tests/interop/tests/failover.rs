@@ -2,16 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
+use battery::{stored_form, wish};
 use futures::{StreamExt as _, stream::BoxStream};
 use interop::PATIENCE;
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_etcd::Etcd;
 use mcdns_etcd_client::{Cluster, Position, Update};
 use mcdns_plan::{Change, ManagerId};
-use mcdns_publish::{
-    Batch, Drift, PublishError, Publisher,
-    battery::{stored_form, wish},
-};
+use mcdns_publish::{Batch, Drift, PublishError, Publisher};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Freshness, Options, Password, State, Tls, User, open};
 use serde_json::json;

@@ -8,6 +8,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use battery::{TestSite, Wishes};
 use hickory_proto::rr::RecordType;
 use interop::{CoreDns, PATIENCE, ask, queries};
 use mcdns_dns::OwnerName;
@@ -15,9 +16,7 @@ use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::{LoadBalancerItem, Observation, Resource, Timestamp};
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{
-    Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine,
-    battery::{TestSite, Wishes},
-    lease::record_name,
+    Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine, lease::record_name,
 };
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use serde_json::json;
@@ -92,7 +91,8 @@ impl Program {
         let (leading, leads) = watch::channel(true);
         let leads: Arc<dyn Leadership> = Arc::new(leads);
         let guard = GuardOptions::default();
-        let publishing = Publishing::start(vec![destination], &manager(), &with, &leads, guard, Timing::default());
+        let publishing =
+            battery::start_publishing(vec![destination], &manager(), &with, &leads, guard, Timing::default());
         let program = Self { engine, publishing, server, _leading: leading };
         program.until_published().await;
         program

@@ -1,7 +1,8 @@
 //! Fixtures for the publishing loop: a mutable source of records, and an in-memory publisher with delays.
 
-use std::{sync::Mutex, time::Duration};
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
+use battery::Wishes;
 use futures::{
     StreamExt,
     future::BoxFuture,
@@ -12,7 +13,7 @@ use mcdns_memory::Memory;
 use mcdns_plan::{CurrentName, CurrentZone, WantedName};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, Translation, Unpublishable,
-    WantedSource, battery::Wishes,
+    WantedSource,
 };
 use tokio::sync::broadcast;
 
@@ -43,16 +44,12 @@ impl Source {
 }
 
 impl WantedSource for Source {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        let before_listing = self.before_listing.lock().expect("an unpoisoned lock").take();
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let before_listing = self.before_listing.lock().expect("an unpoisoned lock").take_if(|_| owners.is_none());
         if let Some(before_listing) = before_listing {
             before_listing(self);
         }
-        self.desired.lock().expect("an unpoisoned lock").as_ref()?.wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.desired.lock().expect("an unpoisoned lock").as_ref()?.wanted_name(apex, owner)
+        self.desired.lock().expect("an unpoisoned lock").as_ref()?.names(apex, owners)
     }
 
     fn incomplete(&self) -> Option<String> {

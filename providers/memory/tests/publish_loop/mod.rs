@@ -16,11 +16,12 @@ use std::{
     time::Duration,
 };
 
+use battery::wish;
 use mcdns_dns::Rrset;
 use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
 use mcdns_plan::{GuardOptions, PlanOptions, RecordSet};
-use mcdns_publish::{PublishError, PublishedZone, Reviewed, Timing, ZoneHandle, ZoneReport, battery::wish, start};
+use mcdns_publish::{PublishError, PublishedZone, Reviewed, Timing, ZoneHandle, ZoneReport, start};
 use tokio::sync::{Semaphore, broadcast, watch};
 
 use fixture::{SlowPublisher, Source, apex, name};

@@ -16,7 +16,7 @@ use mcdns_engine::EmptyLevels;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{check::Reason, steering::Target};
 use mcdns_plan::{Content, GuardOptions, ManagerId, PlanOptions, WantedName};
-use mcdns_publish::{NamesToPublish, OmittedLevels, PublishedZone, WantedSource};
+use mcdns_publish::{NamesToPublish, OmittedLevels, PublishedZone, RoutedName, WantedSource};
 use mcdns_runtime::State;
 use mcdns_serve::{AccessList, Answer, Client, Policy, Responder, SnapshotStore, Transport};
 use tokio::sync::watch;
@@ -131,12 +131,9 @@ impl Desired {
 }
 
 impl WantedSource for Desired {
-    fn wanted_names(&self, _: &OwnerName) -> Option<Vec<WantedName>> {
-        self.0.clone()
-    }
-
-    fn wanted_name(&self, _: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        Some(self.0.as_ref()?.iter().find(|name| name.owner == *owner).cloned())
+    fn names(&self, _: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let names = self.0.as_ref()?.iter().filter(|name| owners.is_none_or(|owners| owners.contains(&name.owner)));
+        Some(names.cloned().map(RoutedName::from).collect())
     }
 
     fn known_targets(&self, _: Option<&BTreeSet<OwnerName>>) -> BTreeMap<OwnerName, BTreeSet<Target>> {

@@ -7,10 +7,11 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
+use battery::Wishes;
 use mcdns_dns::OwnerName;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, SkipReason};
-use mcdns_publish::{PublishedZone, Scope, battery::Wishes};
+use mcdns_publish::{PublishedZone, Scope};
 use serde_json::{Value, json};
 use support::{
     external_dns::{self, Connector, Endpoint, Finished},

@@ -1,15 +1,16 @@
-//! The conformance suite that every publisher must pass. Its public path is [`crate::battery`].
+//! The conformance suite that every publisher must pass. Implement [`Subject`] for the provider, and call
+//! [`run`] from a test:
 //!
 //! ```text
 //! #[tokio::test]
 //! async fn conformance() {
-//!     mcdns_publish::battery::run(&|| Box::pin(async { Box::new(MySubject::new().await) as _ })).await.unwrap();
+//!     battery::run(&|| Box::pin(async { Box::new(MySubject::new().await) as _ })).await.unwrap();
 //! }
 //! ```
 //!
 //! Each case gets a new [`Subject`] and drives a `PublishedZone`, as the publishing loop does. It then checks
 //! convergence: a newly created publisher, which has no cached state, must plan no changes. Cases omit records that the
-//! publisher's [`Capabilities`](crate::Capabilities) exclude.
+//! publisher's [`Capabilities`](mcdns_publish::Capabilities) exclude.
 
 mod cases;
 mod harness;
@@ -22,10 +23,10 @@ use std::{fmt, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
-use mcdns_plan::{ManagerId, RecordSet};
+use mcdns_plan::{GuardOptions, ManagerId, RecordSet};
 use thiserror::Error;
 
-use crate::Publisher;
+use mcdns_publish::{Destination, EngineSource, Leadership, Publisher, Publishing, Timing, WantedSource, WithEngine};
 
 pub use cases::{CASES, Case};
 pub use harness::{Wishes, stored_form, wish};
@@ -116,4 +117,18 @@ pub async fn run(factory: Factory<'_>) -> Result<(), Failures> {
         }
     }
     if failures.is_empty() { Ok(()) } else { Err(Failures(failures)) }
+}
+
+/// Starts the tasks of publishers that read their names from an engine.
+pub fn start_publishing(
+    destinations: Vec<Destination>,
+    manager: &ManagerId,
+    engine: &WithEngine,
+    leadership: &Arc<dyn Leadership>,
+    guard: GuardOptions,
+    timing: Timing,
+) -> Publishing {
+    let source =
+        |one: &Destination| -> Arc<dyn WantedSource> { Arc::new(EngineSource::new(engine.clone(), one.empty_levels)) };
+    Publishing::start(destinations, manager, source, leadership, guard, timing, |zone| zone)
 }

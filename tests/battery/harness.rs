@@ -1,6 +1,9 @@
 //! The harness of the conformance suite: parses desired records, publishes them and checks convergence.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, parse_rdata_text};
 use mcdns_model::{
@@ -11,7 +14,7 @@ use mcdns_plan::{Group, ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_
 use tokio::sync::watch;
 
 use super::Subject;
-use crate::{PublishedZone, Publisher, Scope, Step, Unpublishable, WantedSource};
+use mcdns_publish::{PublishedZone, Publisher, RoutedName, Scope, Step, Unpublishable, WantedSource};
 
 /// Number of steps within which the zone must have converged despite any fault.
 const MAX_ATTEMPTS: usize = 8;
@@ -73,12 +76,12 @@ impl Wishes {
 }
 
 impl WantedSource for Wishes {
-    fn wanted_names(&self, _apex: &OwnerName) -> Option<Vec<WantedName>> {
-        Some(self.0.values().cloned().collect())
-    }
-
-    fn wanted_name(&self, _apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        Some(self.0.get(owner).cloned())
+    fn names(&self, _: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let names: Vec<_> = match owners {
+            Some(owners) => owners.iter().filter_map(|owner| self.0.get(owner)).collect(),
+            None => self.0.values().collect(),
+        };
+        Some(names.into_iter().cloned().map(RoutedName::from).collect())
     }
 }
 

@@ -14,7 +14,7 @@ use super::{
     cases::{CaseResult, ensure, ensure_values, name, set},
     harness::{MANAGER, Wishes, Writer},
 };
-use crate::{
+use mcdns_publish::{
     PublishError, PublishedZone, Publisher, Scope, Step, WantedSource,
     lease::{Arbiter, LeaseStore, LinkedSite, SiteView, Swap, ZoneLease, record_name},
 };

@@ -5,7 +5,7 @@ use super::{
     cases::{CaseResult, ensure, ensure_values, name},
     harness::{MANAGER, Wishes, Writer, wish},
 };
-use crate::Scope;
+use mcdns_publish::Scope;
 
 /// The number of faults to inject until one is reported. A publisher may hide a fault by repeating the call.
 const MAX_FAULTS: u8 = 4;

@@ -9,7 +9,7 @@ use mcdns_model::{Routing, collections::SortedMap};
 use mcdns_plan::{RoutedSet, WantedName};
 
 use super::{Wishes, wish};
-use crate::{RoutedName, WantedSource};
+use mcdns_publish::{RoutedName, WantedSource};
 
 /// Desired names and their routed sets.
 #[derive(Debug, Clone, Default)]
@@ -54,16 +54,8 @@ impl RoutedRecords {
 }
 
 impl WantedSource for RoutedRecords {
-    fn wanted_names(&self, apex: &OwnerName) -> Option<Vec<WantedName>> {
-        self.plain.wanted_names(apex)
-    }
-
-    fn wanted_name(&self, apex: &OwnerName, owner: &OwnerName) -> Option<Option<WantedName>> {
-        self.plain.wanted_name(apex, owner)
-    }
-
-    fn routed_names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
-        let mut names = self.plain.routed_names(apex, owners)?;
+    fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
+        let mut names = self.plain.names(apex, owners)?;
         for name in &mut names {
             name.routed = self.routed.get(&name.wanted.owner).cloned().unwrap_or_default();
         }

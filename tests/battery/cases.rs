@@ -19,7 +19,7 @@ use super::{
     },
     stored_form,
 };
-use crate::{Batch, Outcome, PublishError, Scope};
+use mcdns_publish::{Batch, Outcome, PublishError, Scope};
 
 pub(super) type CaseResult = Result<(), String>;
 /// A test that runs against a provider (`Subject`) with an empty zone.
