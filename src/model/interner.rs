@@ -42,7 +42,7 @@ impl Interner {
         }
         match resource {
             Resource::LoadBalancer(items) => items.shrink_to_fit(),
-            Resource::Service(service) => Arc::make_mut(service).fact.load_balancer.shrink_to_fit(),
+            Resource::Service(service) => Arc::make_mut(service).load_balancer.shrink_to_fit(),
             _ => {}
         }
         // The name of an EndpointSlice is random, so intern the name of its Service instead.

@@ -21,8 +21,8 @@ use crate::{
     ServiceRecordFact, Timestamp,
     collections::CollectBTree as _,
     discovery::{
-        FlomeshFact, GatewayObject, ImportedSlice, Ingress, KarmadaFact, McsFact, NacosFact, NodeObject, RouterObject,
-        ServiceObject, SliceFact,
+        FlomeshFact, GatewayObject, ImportedSlice, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses,
+        RouterObject, ServiceFact, SliceFact,
     },
     traffic::{Drain, DrainStatus, LastValidSpec, Policy, PolicyStatus, ReportedPool, TrafficSpec},
     view::ViewNames,
@@ -75,13 +75,13 @@ pub enum Resource {
     /// For [`ResourceKind::Restored`].
     Restored(Arc<Restored>),
     /// For [`ResourceKind::DiscoveredService`].
-    Service(Arc<ServiceObject>),
+    Service(Arc<ServiceFact>),
     /// For [`ResourceKind::DiscoveredSlice`].
     Slice(Arc<SliceFact>),
     /// For [`ResourceKind::DiscoveredIngress`], and for [`ResourceKind::IngressBackends`] of a template in Karmada.
-    Ingress(Arc<Ingress>),
+    Ingress(Arc<IngressFact>),
     /// For [`ResourceKind::NodeAddresses`].
-    NodeAddresses(Arc<NodeObject>),
+    NodeAddresses(Arc<NodeAddresses>),
     /// For the kinds of the Gateway API, and [`ResourceKind::Namespace`].
     Gateway(Arc<GatewayObject>),
     /// For the kinds of the MCS API.

@@ -21,7 +21,7 @@ use self::policy::PolicyAdditions;
 use crate::{
     DomainRules, Object, ObjectKey, Observation, Origin, RecordId, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
-    discovery::{GatewayDetails, GatewayObject, HostBackends, Ingress, NodeObject, ServiceDetails, ServiceObject},
+    discovery::{GatewayDetails, GatewayObject, HostBackends, IngressFact, ServiceFact},
     resource::{Content, Sharing},
     traffic::{
         HealthView, PolicyStatus, Probe, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus,
@@ -53,7 +53,7 @@ struct StoredObservation {
     object: Option<StoredObject>,
 }
 
-/// The stored form of an object: the fields of the released one, and those that were added since.
+/// The stored form of an object: the fields of the first format, and those that were added since.
 ///
 /// Linked sites compare hashes of its JSON. So the order of the fields is fixed, and a new field is omitted while unset.
 #[derive(Debug, Serialize, Deserialize)]
@@ -109,6 +109,20 @@ pub struct StoredObject {
     /// The client rules of the records of a policy's status, by index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     status_rules: Vec<(usize, SortedMap<Arc<str>, HealthView>)>,
+}
+
+/// The fields of a Service that its first stored form lacks.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct ServiceDetails {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ports: Option<Box<[u32]>>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    cluster_ips: Box<[Arc<str>]>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lacks_selector: bool,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    hostnames: Box<[String]>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -179,8 +193,8 @@ impl StoredObject {
             ref status_rules,
         } = *self;
         let resource = match fact.successor(key) {
-            Resource::TrafficPolicy(released) => {
-                let mut policy = Arc::unwrap_or_clone(released);
+            Resource::TrafficPolicy(first) => {
+                let mut policy = Arc::unwrap_or_clone(first);
                 policy.ttl = policy_ttl;
                 policy.readiness = ReadinessPolicy { min_endpoints, when_none };
                 if let Some(check) = &mut policy.health_check {
@@ -191,8 +205,8 @@ impl StoredObject {
                 }
                 Resource::TrafficPolicy(policy.into())
             }
-            Resource::PolicyStatus(released) => {
-                let mut records = released.records;
+            Resource::PolicyStatus(first) => {
+                let mut records = first.records;
                 for (index, tiers) in ipv6_tiers {
                     if let Some(record) = records.get_mut(*index) {
                         record.view.ipv6 = Some(tiers.clone());
@@ -212,16 +226,20 @@ impl StoredObject {
                 cluster.check.clone_from(cluster_check);
                 Resource::Cluster(cluster)
             }
-            Resource::Ingress(released) => Resource::Ingress(
-                Ingress { fact: released.fact.clone(), backends: ingress_backends.clone(), status_lost }.into(),
-            ),
-            Resource::Gateway(released) => {
-                let details = gateway_details.as_deref().cloned().unwrap_or_default();
-                Resource::Gateway(GatewayObject { fact: released.fact.clone(), details }.into())
+            Resource::Ingress(first) => {
+                let backends = ingress_backends.clone();
+                Resource::Ingress(IngressFact { backends, status_lost, ..Arc::unwrap_or_clone(first) }.into())
             }
-            Resource::Service(mut service) => {
-                Arc::make_mut(&mut service).details = service_details.clone().unwrap_or_default();
-                Resource::Service(service)
+            Resource::Gateway(first) => {
+                let details = gateway_details.as_deref().cloned().unwrap_or_default();
+                Resource::Gateway(GatewayObject { fact: first.fact.clone(), details }.into())
+            }
+            Resource::Service(first) => {
+                let ServiceDetails { ports, cluster_ips, lacks_selector, hostnames } =
+                    service_details.clone().unwrap_or_default();
+                let service =
+                    ServiceFact { ports, cluster_ips, lacks_selector, hostnames, ..Arc::unwrap_or_clone(first) };
+                Resource::Service(service.into())
             }
             Resource::NodeAddresses(mut node) => {
                 Arc::make_mut(&mut node).is_excluded = is_excluded_node;
@@ -311,8 +329,7 @@ impl From<&Object> for StoredObject {
                 Self { is_host: cluster.is_host, cluster_check: cluster.check.clone(), ..common }
             }
             Resource::Ingress(ingress) => {
-                let Ingress { fact: _, backends, status_lost } = &**ingress;
-                Self { ingress_backends: backends.clone(), status_lost: *status_lost, ..common }
+                Self { ingress_backends: ingress.backends.clone(), status_lost: ingress.status_lost, ..common }
             }
             Resource::Gateway(object) => {
                 let GatewayObject { fact: _, details } = &**object;
@@ -322,13 +339,15 @@ impl From<&Object> for StoredObject {
                 }
             }
             Resource::Service(service) => {
-                let ServiceObject { fact: _, details } = &**service;
-                Self { service_details: (*details != ServiceDetails::default()).then(|| details.clone()), ..common }
+                let details = ServiceDetails {
+                    ports: service.ports.clone(),
+                    cluster_ips: service.cluster_ips.clone(),
+                    lacks_selector: service.lacks_selector,
+                    hostnames: service.hostnames.clone(),
+                };
+                Self { service_details: (details != ServiceDetails::default()).then_some(details), ..common }
             }
-            Resource::NodeAddresses(node) => {
-                let NodeObject { fact: _, is_excluded } = **node;
-                Self { is_excluded_node: is_excluded, ..common }
-            }
+            Resource::NodeAddresses(node) => Self { is_excluded_node: node.is_excluded, ..common },
             _ => common,
         }
     }

@@ -2,23 +2,23 @@
 //! put changed names and requests into the task's inbox, and to read its status.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicU64},
     time::Duration,
 };
 
-use mcdns_dns::{OwnerName, Rrset};
+use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
-use mcdns_model::{NamespacedName, check::shorten, collections::SortedMap, site::SiteName, steering::Target};
-use mcdns_plan::{CurrentHold, Plan, SkipReason, WantedName};
+use mcdns_model::{check::shorten, collections::SortedMap, site::SiteName};
+use mcdns_plan::{CurrentHold, Plan, SkipReason};
 use tokio::{
     sync::{Notify, oneshot, watch},
     task::JoinHandle,
 };
 
 use crate::{
-    Cause, Limitations, PublishError, PublishedCondition, RoutedName, Step, WantedSource, ZoneReport,
-    delegation::{Cuts, Delegation},
+    Cause, Limitations, PublishError, PublishedCondition, Step, ZoneReport,
+    delegation::Cuts,
     guard::HeldTeams,
     lag::{Lag, LagTracker},
     lease::{LeaseStatus, ZoneLease},
@@ -103,11 +103,11 @@ pub(crate) struct Pending {
 impl ZoneHandle {
     /// Reports names whose desired records may have changed.
     pub fn changed(&self, changed: &ChangedNames) {
-        self.queue_changes(changed, |_, label| Cause::from_released(label));
+        self.queue_changes(changed, |_, label| Cause::Event(label));
     }
 
     /// Like [`ZoneHandle::changed`]. `cause` gives the cause for each name and its label.
-    pub(crate) fn queue_changes(&self, changed: &ChangedNames, cause: impl Fn(&OwnerName, Arc<str>) -> Cause) {
+    pub fn queue_changes(&self, changed: &ChangedNames, cause: impl Fn(&OwnerName, Arc<str>) -> Cause) {
         self.inbox.fill(|pending| {
             pending.zone |= changed.whole_zone;
             pending.names.extend(changed.names.iter().map(|(name, label)| (name.clone(), cause(name, label.clone()))));

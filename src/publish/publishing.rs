@@ -11,24 +11,22 @@ use std::{
 };
 
 use futures::{FutureExt as _, future::BoxFuture};
-use mcdns_dns::{OwnerName, Rrset, Ttl};
-use mcdns_engine::{DrainedNames, EmptyLevels, Engine, ServedView, Update};
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_engine::{DrainedNames, Engine, ServedView, Update};
 use mcdns_model::{
     RecordId,
     check::Diagnostic,
     collections::{CollectBTree as _, SortedSet},
     site::SiteName,
-    steering::Target,
 };
-use mcdns_plan::{CurrentHold, GuardOptions, Infrastructure, ManagerId, Plan, WantedName};
+use mcdns_plan::{CurrentHold, GuardOptions, ManagerId, Plan};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
     Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
-    PublisherViews, RatedLimitation, Reviewed, RoutedName, Timing, WantedSource, ZoneHandle, ZoneReport,
-    delegation::{Delegation, written_zones},
+    PublisherViews, RatedLimitation, Reviewed, Timing, WantedSource, ZoneHandle, ZoneReport,
+    delegation::written_zones,
     lease::{LeaseStatus, SiteView},
-    levels::{OmittedLevels, repair_fallback},
     notices::NoticesByOwner,
     start,
     usage::ZoneUsage,

@@ -89,8 +89,9 @@ impl PublishedCondition {
 
 /// The numbers of names that a dry run would change or hold.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Unsent {
-    pub(crate) create: usize,
+pub struct Unsent {
+    /// The names to create.
+    pub create: usize,
     pub(crate) replace: usize,
     pub(crate) delete: usize,
     pub(crate) held: usize,

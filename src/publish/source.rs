@@ -8,10 +8,10 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, Rrset};
-use mcdns_model::{NamespacedName, collections::SortedMap, steering::Target};
+use mcdns_model::{NamespacedName, steering::Target};
 use mcdns_plan::WantedName;
 
-use crate::{Cause, RoutedName, delegation::Delegation};
+use crate::{RoutedName, delegation::Delegation};
 
 /// The source of a zone's desired records. It is queried again for every plan.
 ///

@@ -272,7 +272,7 @@ impl PublishedZone {
     }
 
     /// Counts the changes of a dry run.
-    pub(crate) fn unsent(&self) -> Unsent {
+    pub fn unsent(&self) -> Unsent {
         Unsent::of(self.state(), &self.scheduler)
     }
 }

@@ -17,18 +17,17 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_dns::{OwnerName, Rrset};
-use mcdns_engine::{EmptyLevels, Engine, ServedView};
+use mcdns_dns::OwnerName;
+use mcdns_engine::{EmptyLevels, Engine};
 use mcdns_model::{
     NamespacedName, ObjectRef, Resource, ResourceKind,
     check::Diagnostic,
     collections::{CollectBTree as _, SortedMap},
-    steering::Target,
 };
-use mcdns_plan::{GuardOptions, ManagerId, WantedName};
+use mcdns_plan::{GuardOptions, ManagerId};
 use mcdns_publish::{
-    Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, RoutedName,
-    Timing, ViewSource, WantedSource, ZoneReport,
+    Destination, Leadership, NamesToPublish, PublishedZone, PublisherViews, Publishing, ReportChanges, Timing,
+    ViewSource, WantedSource, ZoneReport,
     delegation::Delegation,
     lease::{SiteView, ZoneLease},
 };

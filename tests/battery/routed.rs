@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{Routing, collections::SortedMap};
-use mcdns_plan::{RoutedSet, WantedName};
+use mcdns_plan::RoutedSet;
 
 use super::{Wishes, wish};
 use mcdns_publish::{RoutedName, WantedSource};

@@ -14,9 +14,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap},
-    discovery::{
-        HOSTNAME_FIELD, HostBackends, Ingress, IngressFact, PUBLISH_LABEL, ServiceObject, ServiceType, SourceKind,
-    },
+    discovery::{HOSTNAME_FIELD, HostBackends, IngressFact, PUBLISH_LABEL, ServiceFact, ServiceType, SourceKind},
     export::{Export, Forwarding, MissingAddress},
     shared::Shared,
 };
@@ -27,7 +25,7 @@ use crate::grace::keep_addresses;
 /// The annotations that apply to an Ingress.
 const INGRESS_KEYS: &[&str] = &["hostname", "target", "ttl", "controller", "ingress-hostname-source"];
 
-pub(super) fn service(view: &mut View<'_>, service: &ServiceObject) {
+pub(super) fn service(view: &mut View<'_>, service: &ServiceFact) {
     let Some(cluster) = view.member() else { return };
     let is_labelled = service.is_labelled && view.options.has(SourceKind::Labels);
     let levels = is_labelled.then(|| export_levels(view, SourceKind::Labels, cluster, service));
@@ -38,11 +36,11 @@ pub(super) fn service(view: &mut View<'_>, service: &ServiceObject) {
             view.report_unread(&details.annotations, &["hostname", "internal-hostname"]);
         }
     }
-    if service.details.hostnames.is_empty() {
+    if service.hostnames.is_empty() {
         return;
     }
     match levels {
-        Some(export) => export_hostnames(view, &service.details.hostnames, &export),
+        Some(export) => export_hostnames(view, &service.hostnames, &export),
         None => report_unused_hostnames(view, service),
     }
 }
@@ -52,7 +50,7 @@ pub(super) fn export_levels(
     view: &mut View<'_>,
     source: SourceKind,
     cluster: &ClusterName,
-    service: &ServiceObject,
+    service: &ServiceFact,
 ) -> Export {
     let addresses = Shared::from(service.external_addresses());
     if addresses.is_empty() {
@@ -80,7 +78,7 @@ fn export_hostnames(view: &mut View<'_>, hosts: &[String], levels: &Export) {
 }
 
 /// Reports `mcdns.io/hostname` on a Service that the source `labels` does not publish.
-fn report_unused_hostnames(view: &mut View<'_>, service: &ServiceObject) {
+fn report_unused_hostnames(view: &mut View<'_>, service: &ServiceFact) {
     let Some(cluster) = view.member() else { return };
     let (why, help) = if service.is_labelled {
         (
@@ -100,9 +98,9 @@ fn report_unused_hostnames(view: &mut View<'_>, service: &ServiceObject) {
     view.report(finding.with_severity(Severity::Warning).field(HOSTNAME_FIELD).help(help));
 }
 
-pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
+pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
     let Some(cluster) = view.member() else { return };
-    let IngressFact { hosts, annotations, load_balancer, labels, tls_wildcards, is_labelled } = &*ingress.fact;
+    let IngressFact { hosts, annotations, load_balancer, labels, tls_wildcards, is_labelled, .. } = ingress;
     let is_labelled = *is_labelled && view.options.has(SourceKind::Labels);
     if !is_labelled && !view.reads_annotations(labels, annotations) {
         return;
@@ -163,13 +161,9 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &Ingress) {
 }
 
 /// Keeps the addresses of an Ingress whose status has become empty.
-pub(super) fn carry_over(new: &Ingress, previous: &Ingress, now: Timestamp) -> Option<Ingress> {
-    let mut fact = (*new.fact).clone();
-    keep_addresses(&mut fact.load_balancer, &previous.fact.load_balancer).then(|| Ingress {
-        fact: fact.into(),
-        backends: new.backends.clone(),
-        status_lost: previous.status_lost.or(Some(now)),
-    })
+pub(super) fn carry_over(new: &IngressFact, previous: &IngressFact, now: Timestamp) -> Option<IngressFact> {
+    let mut kept = IngressFact { status_lost: previous.status_lost.or(Some(now)), ..new.clone() };
+    keep_addresses(&mut kept.load_balancer, &previous.load_balancer).then_some(kept)
 }
 
 /// Counts the endpoints behind a host of an Ingress. Kubernetes keeps an empty EndpointSlice for a Service without
@@ -198,7 +192,7 @@ fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> 
 }
 
 /// Reports a host for which only the default backend is ready. That may be the application, or just its error page.
-fn report_kept_by_default(view: &mut View<'_>, cluster: &ClusterName, ingress: &Ingress, host: &str) {
+fn report_kept_by_default(view: &mut View<'_>, cluster: &ClusterName, ingress: &IngressFact, host: &str) {
     let Some((default, (rule, matched))) = ingress.backends.get("").zip(ingress.rule_of(host)) else { return };
     let rules = if rule.is_empty() { ingress.backends.values().collect() } else { vec![matched] };
     let mut has_ready = |name: &str| {

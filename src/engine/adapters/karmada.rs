@@ -14,7 +14,7 @@ use std::sync::{Arc, LazyLock};
 
 use mcdns_model::{
     ClusterName, Inventory, NamespacedName, Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
-    discovery::{HostBackends, Ingress, KarmadaBinding, KarmadaFact, ServiceType, SourceKind, normal_host},
+    discovery::{HostBackends, IngressFact, KarmadaBinding, KarmadaFact, ServiceType, SourceKind, normal_host},
     export::{EndpointCount, Export, Forwarding, Path},
     health::Health,
 };
@@ -235,7 +235,7 @@ fn current_service<'a>(view: &mut View<'a>, cluster: &ClusterName, name: &Namesp
     view.get(ResourceKind::DiscoveredService, &Scope::Member(cluster.clone()), name)
 }
 
-fn ingress_template<'a>(view: &mut View<'a>, name: &NamespacedName) -> Option<&'a Ingress> {
+fn ingress_template<'a>(view: &mut View<'a>, name: &NamespacedName) -> Option<&'a IngressFact> {
     let found = view.get(ResourceKind::IngressBackends, &Scope::Host, name)?;
     if let Resource::Ingress(template) = found { Some(template) } else { None }
 }

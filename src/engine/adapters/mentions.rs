@@ -24,11 +24,10 @@ impl Host<'_> {
             Resource::Service(service) => {
                 self.is_among(&service.external_name)
                     || self.is_target(&service.load_balancer)
-                    || service.details.has_hostname(self.0)
+                    || service.has_hostname(self.0)
                     || service.annotated.as_ref().is_some_and(|details| self.is_annotated(&details.annotations))
             }
             Resource::Ingress(ingress) => {
-                let ingress = &ingress.fact;
                 self.is_among(ingress.hosts.iter().chain(&ingress.tls_wildcards))
                     || self.is_target(&ingress.load_balancer)
                     || self.is_annotated(&ingress.annotations)

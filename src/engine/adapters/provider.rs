@@ -148,7 +148,7 @@ fn note(key: &str, message: &str) -> Diagnostic {
 fn annotations_of(resource: &Resource) -> Option<&Annotations> {
     match resource {
         Resource::Service(service) => service.annotated.as_ref().map(|details| &details.annotations),
-        Resource::Ingress(ingress) => Some(&ingress.fact.annotations),
+        Resource::Ingress(ingress) => Some(&ingress.annotations),
         Resource::Gateway(object) => Some(object.annotations()),
         Resource::Router(object) => Some(&object.annotations),
         _ => None,

@@ -119,9 +119,9 @@ impl View<'_> {
         for name in self.referring(Reference::Address(address.clone())) {
             if let Some((_, Resource::Service(service))) =
                 self.model.resource(ResourceKind::DiscoveredService, &self.key.scope, name)
-                && service.details.may_listen_on(ports)
+                && service.may_listen_on(ports)
             {
-                if !service.details.cluster_ips.contains(address) {
+                if !service.cluster_ips.contains(address) {
                     external.push(name);
                 } else if is_in_status || name.namespace == self.key.namespace {
                     internal.push(name);

@@ -57,7 +57,7 @@ fn references(key: &ObjectKey, resource: &Resource) -> Vec<Reference> {
                 label("gateway.envoyproxy.io/owning-gateway-namespace").map_or(&*key.namespace, String::as_str);
             let gateway = GATEWAY_LABELS.into_iter().find_map(label).map(|name| NamespacedName::new(namespace, name));
             texts
-                .chain(&service.details.cluster_ips)
+                .chain(&service.cluster_ips)
                 .cloned()
                 .map(Reference::Address)
                 .chain(gateway.map(Reference::Gateway))

@@ -5,7 +5,7 @@
 
 use mcdns_model::{
     NamespacedName, Resource, ResourceKind, Scope,
-    discovery::{ServiceObject, ServiceType, SliceFact},
+    discovery::{ServiceFact, ServiceType, SliceFact},
     export::EndpointCount,
 };
 
@@ -27,10 +27,10 @@ impl<'a> View<'a> {
 
     /// Counts the endpoints behind the names of the Service that has the object's name. Returns `None` if nothing shows
     /// whether it can serve: its type is `ExternalName`, or it has neither a selector nor an EndpointSlice.
-    pub(super) fn own_endpoints(&mut self, service: &ServiceObject) -> Option<EndpointCount> {
+    pub(super) fn own_endpoints(&mut self, service: &ServiceFact) -> Option<EndpointCount> {
         let name = self.name();
         let is_uncounted = service.kind == ServiceType::ExternalName
-            || service.details.lacks_selector && self.slices(&self.key.scope, &name).is_empty();
+            || service.lacks_selector && self.slices(&self.key.scope, &name).is_empty();
         (!is_uncounted).then(|| self.endpoints(&self.key.scope, &name))
     }
 

@@ -53,7 +53,7 @@ impl Facts {
             {
                 let Resource::Service(before) = stored()? else { return None };
                 let mut merged = service.clone();
-                keep_addresses(&mut Arc::make_mut(&mut merged).fact.load_balancer, &before.load_balancer);
+                keep_addresses(&mut Arc::make_mut(&mut merged).load_balancer, &before.load_balancer);
                 (merged != *service).then_some(Resource::Service(merged))
             }
             Resource::Router(object) if matches!(&object.fact, RouterFact::IstioService(one) if !one.is_internal && one.addresses.is_empty()) =>

@@ -117,7 +117,7 @@ impl<'a> InnerRoutes<'a> {
         }
         for (_, scope, _, object) in model.generic_objects().take_while(|_| has_hosts) {
             if let (Scope::Member(cluster), Resource::Ingress(ingress)) = (scope, &object.resource) {
-                let texts = ingress.fact.load_balancer.iter().flat_map(LoadBalancerItem::texts);
+                let texts = ingress.load_balancer.iter().flat_map(LoadBalancerItem::texts);
                 all.addresses.extend(texts.map(|address| (&**cluster, &**address)));
             }
         }
@@ -146,10 +146,8 @@ impl<'a> InnerRoutes<'a> {
     fn serves_an_ingress(&self, cluster: &ClusterName, name: &NamespacedName) -> bool {
         let found = self.model.resource(ResourceKind::DiscoveredService, &Scope::Member(cluster.clone()), name);
         let Some((_, Resource::Service(service))) = found else { return false };
-        let mut addresses =
-            service.load_balancer.iter().flat_map(LoadBalancerItem::texts).chain(&service.details.cluster_ips);
-        service.details.may_listen_on(&WEB_PORTS)
-            && addresses.any(|address| self.addresses.contains(&(&**cluster, &**address)))
+        let mut addresses = service.load_balancer.iter().flat_map(LoadBalancerItem::texts).chain(&service.cluster_ips);
+        service.may_listen_on(&WEB_PORTS) && addresses.any(|address| self.addresses.contains(&(&**cluster, &**address)))
     }
 }
 

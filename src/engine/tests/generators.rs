@@ -13,9 +13,9 @@ use mcdns_model::{
     discovery::{
         Acceptance, AnnotatedService, Annotations, ClusterSetOptions, DiscoveryOptions, FlomeshBalancing, FlomeshFact,
         FlomeshTarget, Gateway, GatewayDetails, GatewayFact, GatewayObject, HeadlessPod, ImportedPort, ImportedSlice,
-        Ingress, IngressFact, KarmadaBinding, KarmadaFact, KarmadaService, KarmadaStatus, Listener, ListenerSet,
-        McsFact, NacosFact, NacosInstance, NodeAddresses, Parent, ParentRef, Route, RouteNamespaces, RouteRules,
-        ServiceFact, ServiceType, SliceFact, SourceKind, targets,
+        IngressFact, KarmadaBinding, KarmadaFact, KarmadaService, KarmadaStatus, Listener, ListenerSet, McsFact,
+        NacosFact, NacosInstance, NodeAddresses, Parent, ParentRef, Route, RouteNamespaces, RouteRules, ServiceFact,
+        ServiceType, SliceFact, SourceKind, targets,
     },
     traffic::{
         Affinity, CheckPolicy, Drain, DrainPhase, DrainStatus, ExternalTarget, FailoverPolicy, Policy, Protocol, Tier,
@@ -285,6 +285,7 @@ fn service(choices: &mut Choices) -> (ObjectKey, Resource) {
         external_ips: choices.rarely().then(|| "10.0.0.8".into()).into_iter().collect(),
         external_name: (kind == ExternalName).then(|| "lb.test".into()),
         annotated: (!annotated.annotations.0.is_empty()).then(|| annotated.into()),
+        ..ServiceFact::default()
     };
     (key, Resource::Service(fact.into()))
 }
@@ -309,7 +310,7 @@ fn ingress(choices: &mut Choices) -> (ObjectKey, Resource) {
         annotations: choices.annotations(),
         ..IngressFact::default()
     };
-    (key, Resource::Ingress(Ingress { fact: fact.into(), backends: [].into(), status_lost: None }.into()))
+    (key, Resource::Ingress(fact.into()))
 }
 
 fn node(choices: &mut Choices) -> (ObjectKey, Resource) {
@@ -318,6 +319,7 @@ fn node(choices: &mut Choices) -> (ObjectKey, Resource) {
         external: choices.pick(&[vec!["10.1.0.1".into()], Vec::new()]),
         internal: vec![choices.address().to_string().into()],
         is_unavailable: choices.rarely(),
+        is_excluded: false,
     };
     (key, Resource::NodeAddresses(fact.into()))
 }

@@ -6,7 +6,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, HolderRole, Remote, Scenario, Setup, SharedHolds, Simulator};
 use mcdns_model::{
     IngressRecordFact, ObjectKey, Observation, Resource, ResourceKind, ServiceRecordFact,
-    discovery::{AnnotatedService, Annotations, Ingress, IngressFact, ServiceFact, ServiceType, SourceKind},
+    discovery::{AnnotatedService, Annotations, IngressFact, ServiceFact, ServiceType, SourceKind},
     holders::{NameHolders, NameMemory},
     view::{View, parse_annotation},
 };
@@ -55,8 +55,7 @@ fn claim_of(host: &str, kind: Kind, team: u8, seconds: i64) -> Vec<Observation> 
             vec![in_member(ResourceKind::DiscoveredService, Resource::Service(fact.into()))]
         }
         Route => {
-            let fact = IngressFact { is_labelled: true, hosts, load_balancer, ..IngressFact::default() }.into();
-            let ingress = Ingress { fact, backends: [].into(), status_lost: None };
+            let ingress = IngressFact { is_labelled: true, hosts, load_balancer, ..IngressFact::default() };
             vec![in_member(ResourceKind::DiscoveredIngress, Resource::Ingress(ingress.into()))]
         }
         Alias => vec![dns_endpoint(&namespace, "alias", &[format!("{host} CNAME 60 lb.team{team}")])],
@@ -151,8 +150,8 @@ fn another_namespace_adds_addresses_only_to_a_name_with_sets(
 fn a_namespace_is_warned_once_if_its_mixed_hosts_do_not_fit() {
     let ingress = |name: &str, address: &str, count: usize| {
         let hosts = (0..count).map(|number| format!("{number:060}.example.com")).collect();
-        let fact = IngressFact { is_labelled: true, hosts, load_balancer: items(&[address]), ..IngressFact::default() };
-        let ingress = Ingress { fact: fact.into(), backends: [].into(), status_lost: None };
+        let ingress =
+            IngressFact { is_labelled: true, hosts, load_balancer: items(&[address]), ..IngressFact::default() };
         let key = ObjectKey::member(&"c1".into(), ResourceKind::DiscoveredIngress, "team1", name);
         Observation::new(key, Resource::Ingress(ingress.into()))
     };

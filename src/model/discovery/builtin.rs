@@ -2,8 +2,8 @@
 //!
 //! A source may read every Service and EndpointSlice of a member, so defaults are not stored.
 //!
-//! The structs of the published library interface (the *released form*) cannot gain fields, so newer fields are in a
-//! struct around them. *Host* means a host name here.
+//! The JSON of these structs is their first stored form, which cannot change. `stored` writes the fields that serde
+//! skips here. *Host* means a host name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,59 +25,6 @@ pub const GATEWAY_LABELS: [&str; 2] =
 
 /// The ports of HTTP and HTTPS, on which a proxy serves the routes that name no port.
 pub const WEB_PORTS: [u32; 2] = [80, 443];
-
-/// A Service with its details.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ServiceObject {
-    /// The fields of its released form.
-    pub fact: ServiceFact,
-    /// The other fields.
-    pub details: ServiceDetails,
-}
-
-/// The fields that [`ServiceFact`] lacks.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct ServiceDetails {
-    /// Its TCP ports; `None` if its ports are not known.
-    #[serde(skip_serializing_if = "is_default")]
-    pub ports: Option<Box<[u32]>>,
-    /// `spec.clusterIPs`, if its type is `ClusterIP` or `NodePort`.
-    #[serde(skip_serializing_if = "is_default")]
-    pub cluster_ips: Box<[Arc<str>]>,
-    /// Whether it is known to have no `spec.selector`, so that Kubernetes writes no EndpointSlice for it.
-    #[serde(skip_serializing_if = "is_default")]
-    pub lacks_selector: bool,
-    /// The hosts in [`HOSTNAME_ANNOTATION`](super::HOSTNAME_ANNOTATION). Normalised, sorted and not yet validated.
-    #[serde(skip_serializing_if = "is_default")]
-    pub hostnames: Box<[String]>,
-}
-
-impl ServiceDetails {
-    /// Whether a normalised host is one of [`Self::hostnames`].
-    pub fn has_hostname(&self, host: &str) -> bool {
-        self.hostnames.binary_search_by(|other| other.as_str().cmp(host)).is_ok()
-    }
-
-    /// False if the Service is known to have none of these TCP ports.
-    pub fn may_listen_on(&self, ports: &[u32]) -> bool {
-        self.ports.as_ref().is_none_or(|own| own.iter().any(|port| ports.contains(port)))
-    }
-}
-
-impl std::ops::Deref for ServiceObject {
-    type Target = ServiceFact;
-
-    fn deref(&self) -> &ServiceFact {
-        &self.fact
-    }
-}
-
-impl From<ServiceFact> for Arc<ServiceObject> {
-    fn from(fact: ServiceFact) -> Self {
-        Self::new(ServiceObject { fact, details: ServiceDetails::default() })
-    }
-}
 
 /// A Service.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +48,18 @@ pub struct ServiceFact {
     /// Set if it has annotations of external-dns, or labels that discovery needs.
     #[serde(skip_serializing_if = "is_default")]
     pub annotated: Option<Box<AnnotatedService>>,
+    /// Its TCP ports; `None` if its ports are not known.
+    #[serde(skip)]
+    pub ports: Option<Box<[u32]>>,
+    /// `spec.clusterIPs`, if its type is `ClusterIP` or `NodePort`.
+    #[serde(skip)]
+    pub cluster_ips: Box<[Arc<str>]>,
+    /// Whether it is known to have no `spec.selector`, so that Kubernetes writes no EndpointSlice for it.
+    #[serde(skip)]
+    pub lacks_selector: bool,
+    /// The hosts in [`HOSTNAME_ANNOTATION`](super::HOSTNAME_ANNOTATION). Normalised, sorted and not yet validated.
+    #[serde(skip)]
+    pub hostnames: Box<[String]>,
 }
 
 /// `spec.type` of a Service, with headless Services as a type of their own.
@@ -139,17 +98,6 @@ pub struct AnnotatedService {
     pub is_local: bool,
 }
 
-/// An Ingress with its backends.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ingress {
-    /// The fields of its released form.
-    pub fact: Arc<IngressFact>,
-    /// By the host of their rule. Rules without a host and the default backend have the empty host.
-    pub backends: SortedMap<String, HostBackends>,
-    /// When its status became empty. The fact then has the last addresses.
-    pub status_lost: Option<Timestamp>,
-}
-
 /// The backends of one host of an Ingress.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -167,7 +115,35 @@ pub struct HostBackends {
     pub is_challenge: bool,
 }
 
-impl Ingress {
+/// An Ingress.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct IngressFact {
+    /// Whether it has [`PUBLISH_LABEL`](super::PUBLISH_LABEL).
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_labelled: bool,
+    /// The hosts of its rules and its TLS hosts, without `tls_wildcards`. Normalised and unique.
+    pub hosts: Vec<String>,
+    /// Wildcards that appear only under `spec.tls`, where they usually describe a certificate.
+    #[serde(skip_serializing_if = "is_default")]
+    pub tls_wildcards: Vec<String>,
+    /// `status.loadBalancer.ingress`.
+    pub load_balancer: Vec<LoadBalancerItem>,
+    /// Its annotations.
+    #[serde(skip_serializing_if = "is_default")]
+    pub annotations: Annotations,
+    /// Its labels, for the selector of discovery.
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: BTreeMap<String, String>,
+    /// By the host of their rule. Rules without a host and the default backend have the empty host.
+    #[serde(skip)]
+    pub backends: SortedMap<String, HostBackends>,
+    /// When its status became empty. It then has the last addresses.
+    #[serde(skip)]
+    pub status_lost: Option<Timestamp>,
+}
+
+impl IngressFact {
     /// Returns the most specific rule that matches a host. A catch-all that forwards nothing, such as a fixed 404
     /// response, does not match.
     pub fn rule_of(&self, host: &str) -> Option<(&String, &HostBackends)> {
@@ -193,28 +169,6 @@ impl Ingress {
             is_challenge: false,
         }
     }
-}
-
-/// An Ingress.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct IngressFact {
-    /// Whether it has [`PUBLISH_LABEL`](super::PUBLISH_LABEL).
-    #[serde(skip_serializing_if = "is_default")]
-    pub is_labelled: bool,
-    /// The hosts of its rules and its TLS hosts, without `tls_wildcards`. Normalised and unique.
-    pub hosts: Vec<String>,
-    /// Wildcards that appear only under `spec.tls`, where they usually describe a certificate.
-    #[serde(skip_serializing_if = "is_default")]
-    pub tls_wildcards: Vec<String>,
-    /// `status.loadBalancer.ingress`.
-    pub load_balancer: Vec<LoadBalancerItem>,
-    /// Its annotations.
-    #[serde(skip_serializing_if = "is_default")]
-    pub annotations: Annotations,
-    /// Its labels, for the selector of discovery.
-    #[serde(skip_serializing_if = "is_default")]
-    pub labels: BTreeMap<String, String>,
 }
 
 /// An EndpointSlice of a local Service.
@@ -253,21 +207,6 @@ pub struct HeadlessPod {
     pub node: Option<Arc<str>>,
 }
 
-/// A Node with its details.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeObject {
-    /// The fields of its released form.
-    pub fact: NodeAddresses,
-    /// Whether it has the label `node.kubernetes.io/exclude-from-external-load-balancers`.
-    pub is_excluded: bool,
-}
-
-impl From<NodeAddresses> for Arc<NodeObject> {
-    fn from(fact: NodeAddresses) -> Self {
-        Self::new(NodeObject { fact, is_excluded: false })
-    }
-}
-
 /// A Node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -281,9 +220,22 @@ pub struct NodeAddresses {
     /// Whether it is cordoned or not ready.
     #[serde(skip_serializing_if = "is_default")]
     pub is_unavailable: bool,
+    /// Whether it has the label `node.kubernetes.io/exclude-from-external-load-balancers`.
+    #[serde(skip)]
+    pub is_excluded: bool,
 }
 
 impl ServiceFact {
+    /// Whether a normalised host is one of [`Self::hostnames`].
+    pub fn has_hostname(&self, host: &str) -> bool {
+        self.hostnames.binary_search_by(|other| other.as_str().cmp(host)).is_ok()
+    }
+
+    /// False if the Service is known to have none of these TCP ports.
+    pub fn may_listen_on(&self, ports: &[u32]) -> bool {
+        self.ports.as_ref().is_none_or(|own| own.iter().any(|port| ports.contains(port)))
+    }
+
     /// Returns what clients outside the cluster connect to: the external IPs, else the load balancer, else the external
     /// name.
     pub fn external_addresses(&self) -> Vec<LoadBalancerItem> {

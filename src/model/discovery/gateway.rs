@@ -1,7 +1,4 @@
 //! The parsed contents (*facts*) of the objects of the Gateway API.
-//!
-//! The structs of the published library interface (the *released form*) cannot gain fields, so newer fields are in a
-//! struct around them.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -18,7 +15,7 @@ pub const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
 /// An object of the Gateway API with its details.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GatewayObject {
-    /// The fields of its released form.
+    /// The fields of its kind, in their first stored form.
     pub fact: Arc<GatewayFact>,
     /// The other fields.
     pub details: GatewayDetails,

@@ -91,13 +91,13 @@ fn fields_that_the_first_format_lacks_are_stored() {
     let when_none = Some(crate::traffic::WhenNone::Deny);
     let readiness = crate::traffic::ReadinessPolicy { min_endpoints: std::num::NonZeroU32::new(3), when_none };
     let host = crate::ClusterFact { is_host: true, ..crate::ClusterFact::default() };
-    let details = crate::discovery::ServiceDetails {
+    let service = crate::discovery::ServiceFact {
         ports: Some([].into()),
         cluster_ips: ["10.96.0.1".into()].into(),
         lacks_selector: true,
         hostnames: ["www.example.com".to_owned()].into(),
+        ..Default::default()
     };
-    let service = crate::discovery::ServiceObject { details, ..Default::default() };
     for (kind, resource, ttl) in [
         (
             ResourceKind::TrafficPolicy,

@@ -51,9 +51,9 @@ impl Source for ContextSource {
 
 fn label_load_balancer(object: &mut Arc<Object>) {
     // Checked first, because changing a shared object copies it.
-    if matches!(&object.resource, Resource::Service(service) if service.fact.kind == ServiceType::LoadBalancer)
+    if matches!(&object.resource, Resource::Service(service) if service.kind == ServiceType::LoadBalancer)
         && let Resource::Service(service) = &mut Arc::make_mut(object).resource
     {
-        Arc::make_mut(service).fact.is_labelled = true;
+        Arc::make_mut(service).is_labelled = true;
     }
 }

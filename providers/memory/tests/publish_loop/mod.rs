@@ -21,7 +21,7 @@ use mcdns_dns::Rrset;
 use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
 use mcdns_plan::{GuardOptions, PlanOptions, RecordSet};
-use mcdns_publish::{PublishError, PublishedZone, Reviewed, Timing, ZoneHandle, ZoneReport, start};
+use mcdns_publish::{Cause, PublishError, PublishedZone, Reviewed, Timing, ZoneHandle, ZoneReport, start};
 use tokio::sync::{Semaphore, broadcast, watch};
 
 use fixture::{SlowPublisher, Source, apex, name};
@@ -621,8 +621,7 @@ async fn the_deletions_of_a_dynamic_update_are_not_held() {
     let setup = Setup::new(&lines(&numbered_records(0)));
     setup.until("in sync", |report| report.in_sync).await;
     setup.source.set_records(&lines(&numbered_records(5)));
-    let cause = mcdns_engine::Causes::dynamic_update(&apex());
-    setup.handle.changed(&names_for(&["n0", "n1", "n2", "n3", "n4"], &cause.into()));
+    setup.handle.queue_changes(&names(&["n0", "n1", "n2", "n3", "n4"]), |_, _| Cause::DynamicUpdate(apex()));
     assert_eq!(setup.until("deleted", |report| report.changes == 15).await.published, 5);
 }
 

@@ -9,9 +9,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, WorkloadKind,
     check::{Diagnostic, Reason, Severity, shorten},
     collections::{SortedMap, SortedSet},
-    discovery::{
-        AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceObject, ServiceType, SourceKind, targets,
-    },
+    discovery::{AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceType, SourceKind, targets},
     export::{EndpointCount, Export, MissingAddress},
     shared::Shared,
 };
@@ -26,7 +24,7 @@ use crate::adapters::{annotations::with_targets, provider, view::View};
 /// host.
 const MAX_POD_NAMES: usize = 50_000;
 
-pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceObject, details: &AnnotatedService) {
+pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &ServiceFact, details: &AnnotatedService) {
     let annotations = &details.annotations;
     let public = annotations.hosts("hostname");
     let internal = annotations.hosts("internal-hostname");
@@ -45,7 +43,7 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
         if !service.is_labelled {
             return;
         }
-        let message = if service.details.hostnames.is_empty() {
+        let message = if service.hostnames.is_empty() {
             "has no effect on three-level names"
         } else {
             "has no effect on three-level names, or on the names in mcdns.io/hostname"

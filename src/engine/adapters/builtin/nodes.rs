@@ -6,7 +6,7 @@ use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind,
     check::{Diagnostic, Reason, Severity},
     collections::SortedSet,
-    discovery::{AnnotatedService, Annotations, NodeObject, targets},
+    discovery::{AnnotatedService, Annotations, NodeAddresses, targets},
 };
 
 use crate::adapters::view::View;
@@ -35,7 +35,7 @@ pub(super) fn of_node_port(view: &mut View<'_>, details: &AnnotatedService) -> P
     let accepting = if details.is_local { nodes_with_pods(view) } else { all.clone() };
     // If all nodes are unready, they have probably only lost contact with the control plane.
     let serving = prefer(accepting.clone(), is_available);
-    let has_address = |node: &&NodeObject| !access.addresses(node).is_empty();
+    let has_address = |node: &&NodeAddresses| !access.addresses(node).is_empty();
     let is_fallback = !serving.iter().any(has_address);
     let mut candidates: Vec<_> = accepting.into_iter().filter(has_address).collect();
     if candidates.is_empty() {
@@ -50,8 +50,8 @@ pub(super) fn of_node_port(view: &mut View<'_>, details: &AnnotatedService) -> P
 
 /// Returns the kind of address that the annotation `access` selects. The default is public if any node has an external
 /// address. All nodes count, so that the kind does not change when a node is cordoned or a Pod moves.
-fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeObject]) -> Access {
-    let has_external = all.iter().any(|node| !node.fact.external.is_empty());
+fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeAddresses]) -> Access {
+    let has_external = all.iter().any(|node| !node.external.is_empty());
     let access = view.choice(annotations, "access", [("public", Access::Public), ("private", Access::Private)]);
     if matches!(access, Some(Access::Public)) && !has_external && !all.is_empty() {
         let finding = Diagnostic::new(Reason::NoExternalAddress, "access is public, but no node has an ExternalIP");
@@ -61,7 +61,7 @@ fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeObj
 }
 
 /// Returns the nodes of the Service's ready Pods, or else those of its unready ones.
-fn nodes_with_pods<'a>(view: &mut View<'a>) -> Vec<&'a NodeObject> {
+fn nodes_with_pods<'a>(view: &mut View<'a>) -> Vec<&'a NodeAddresses> {
     let slices = prefer(view.slices(&view.key.scope, &view.name()), |slice| slice.ready > 0);
     let names: SortedSet<_> = slices.into_iter().flat_map(|slice| &slice.nodes).collect();
     names.into_iter().filter_map(|name| node(view, name)).collect()
@@ -92,24 +92,24 @@ fn prefer<T>(mut items: Vec<&T>, is_preferred: impl Fn(&T) -> bool) -> Vec<&T> {
     items
 }
 
-fn is_available(node: &NodeObject) -> bool {
-    !node.fact.is_unavailable
+fn is_available(node: &NodeAddresses) -> bool {
+    !node.is_unavailable
 }
 
 impl Access {
-    pub(super) fn addresses(self, node: &NodeObject) -> &[Arc<str>] {
+    pub(super) fn addresses(self, node: &NodeAddresses) -> &[Arc<str>] {
         match self {
-            Self::Public => &node.fact.external,
-            Self::Private => &node.fact.internal,
+            Self::Public => &node.external,
+            Self::Private => &node.internal,
         }
     }
 }
 
 /// Reads a node in the cluster of the Service.
-pub(super) fn node<'a>(view: &mut View<'a>, name: &str) -> Option<&'a NodeObject> {
+pub(super) fn node<'a>(view: &mut View<'a>, name: &str) -> Option<&'a NodeAddresses> {
     as_node(view.get(ResourceKind::NodeAddresses, &view.key.scope, &NamespacedName::new("", name))?)
 }
 
-fn as_node(fact: &Resource) -> Option<&NodeObject> {
+fn as_node(fact: &Resource) -> Option<&NodeAddresses> {
     if let Resource::NodeAddresses(node) = fact { Some(node) } else { None }
 }

@@ -48,10 +48,10 @@ impl Discovery {
         let (annotations, labels) = match model.resource_at(key) {
             Some((_, Resource::Service(service))) if let Some(one) = &service.annotated => {
                 // The annotations of external-dns do not apply to the hosts in `mcdns.io/hostname`.
-                hosts.retain(|host| !service.details.has_hostname(host));
+                hosts.retain(|host| !service.has_hostname(host));
                 (&one.annotations, &one.labels)
             }
-            Some((_, Resource::Ingress(ingress))) => (&ingress.fact.annotations, &ingress.fact.labels),
+            Some((_, Resource::Ingress(ingress))) => (&ingress.annotations, &ingress.labels),
             Some((_, Resource::Gateway(object))) => {
                 hosts.extend(match &*object.fact {
                     GatewayFact::Gateway(gateway) => of_listeners(&gateway.listeners),
@@ -83,7 +83,7 @@ impl Discovery {
         let matches = |labels: &BTreeMap<_, _>| self.options.has(SourceKind::Annotations) && selector.matches(labels);
         let is_selected = |resource: &Resource| match resource {
             Resource::Service(service) => service.annotated.as_ref().is_some_and(|one| matches(&one.labels)),
-            Resource::Ingress(ingress) => matches(&ingress.fact.labels),
+            Resource::Ingress(ingress) => matches(&ingress.labels),
             // Routes that do not match the selector are not read, so every known route matches.
             Resource::Gateway(object) => matches!(*object.fact, GatewayFact::Route(_)),
             Resource::Router(object) => object.fact.is_route(),

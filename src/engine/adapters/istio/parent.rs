@@ -190,7 +190,7 @@ fn of_ingress(view: &mut View<'_>, namespace: &str, ingress: &str) -> (Option<Ve
     match view.get(ResourceKind::DiscoveredIngress, &view.key.scope, &NamespacedName::new(namespace, name)) {
         Some(Resource::Ingress(ingress)) => {
             let is_kept = ingress.status_lost.is_none_or(|since| view.is_in_grace(since));
-            (Some(if is_kept { ingress.fact.load_balancer.clone() } else { Vec::new() }), "its Ingress has none")
+            (Some(if is_kept { ingress.load_balancer.clone() } else { Vec::new() }), "its Ingress has none")
         }
         _ => (None, "the Ingress in its annotation is not known"),
     }

@@ -288,7 +288,7 @@ pub(in crate::layer) fn is_public(addresses: impl IntoIterator<Item = IpAddr>) -
 /// Whether an export has the addresses of Pods. Clusters also give Pods addresses outside the private ranges, so those
 /// do not make a host public.
 pub(super) fn has_pod_addresses(exported: &Exported) -> bool {
-    matches!(&exported.object.resource, Resource::Service(service) if service.fact.kind == ServiceType::Headless)
+    matches!(&exported.object.resource, Resource::Service(service) if service.kind == ServiceType::Headless)
 }
 
 pub(in crate::layer) fn has_addresses(export: &Export) -> bool {

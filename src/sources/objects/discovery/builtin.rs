@@ -11,8 +11,8 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
     discovery::{
         AnnotatedService, Annotations, DiscoveryOptions, GATEWAY_LABELS, HOSTNAME_ANNOTATION, HeadlessPod,
-        HostBackends, Ingress, IngressFact, NodeAddresses, NodeObject, PUBLISH_LABEL, ServiceDetails, ServiceFact,
-        ServiceObject, ServiceType, SliceFact, SourceKind, TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
+        HostBackends, IngressFact, NodeAddresses, PUBLISH_LABEL, ServiceFact, ServiceType, SliceFact, SourceKind,
+        TTL_ANNOTATION, UNREADY_ANNOTATION, WEB_PORTS, normal_host,
     },
     view::VIEW_ANNOTATION,
 };
@@ -183,13 +183,13 @@ fn labelled_or_annotated(options: &DiscoveryOptions) -> Option<LabelSelector> {
 /// controller.
 fn relevant_service(input: &mut Input<'_>) -> Parsed {
     let allows_unready = input.meta.allows_unready(ResourceKind::DiscoveredService);
-    let is_relevant = |one: &ServiceObject| {
+    let is_relevant = |one: &ServiceFact| {
         one.is_labelled
             || one.annotated.is_some()
-            || !one.details.hostnames.is_empty()
+            || !one.hostnames.is_empty()
             || one.external_name.is_some()
             || !one.load_balancer.is_empty()
-            || !one.details.cluster_ips.is_empty() && one.details.may_listen_on(&WEB_PORTS)
+            || !one.cluster_ips.is_empty() && one.may_listen_on(&WEB_PORTS)
     };
     Ok(service(input)?
         .filter(|resource| matches!(resource, Resource::Service(one) if allows_unready || is_relevant(one))))
@@ -256,12 +256,8 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
     });
     let is_internal = matches!(kind, ServiceType::ClusterIp | ServiceType::NodePort);
     let has_selector = spec.selector.is_some_and(|selector| !selector.is_empty());
-    let details = ServiceDetails {
-        ports,
-        cluster_ips: if is_internal { cluster_ips.as_slice().into() } else { Box::default() },
-        lacks_selector: !has_selector,
-        hostnames: hostname::annotated(input),
-    };
+    let internal_ips = if is_internal { cluster_ips.as_slice().into() } else { Box::default() };
+    let hostnames = hostname::annotated(input);
     let annotated = (!annotations.0.is_empty() || needs_labels).then(|| AnnotatedService {
         annotations,
         labels: labels(input),
@@ -276,8 +272,12 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         external_ips: spec.external_ips.unwrap_or_default(),
         external_name: spec.external_name.filter(|name| kind == ServiceType::ExternalName && !name.is_empty()),
         annotated: annotated.map(Box::new),
+        ports,
+        cluster_ips: internal_ips,
+        lacks_selector: !has_selector,
+        hostnames,
     };
-    Ok(Some(Resource::Service(ServiceObject { fact, details }.into())))
+    Ok(Some(Resource::Service(fact.into())))
 }
 
 /// Parses an EndpointSlice. A slice that belongs to no Service, or has the endpoints of another cluster, is ignored.
@@ -377,6 +377,7 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
         load_balancer: load_balancer(status),
         annotations: metadata.external_dns(input)?,
         labels: labels(input),
+        ..IngressFact::default()
     };
     metadata.report_unknown(&[PUBLISH_LABEL, UNREADY_ANNOTATION], input.warnings);
     let backends = if acme::is_solver(input) {
@@ -385,7 +386,7 @@ pub(super) fn ingress(input: &mut Input<'_>) -> Parsed {
     } else {
         backends(input.body, &metadata, input.warnings).map_err(|error| input.warnings.push(error)).unwrap_or_default()
     };
-    Ok(Some(Resource::Ingress(Ingress { fact: fact.into(), backends, status_lost: None }.into())))
+    Ok(Some(Resource::Ingress(IngressFact { backends, ..fact }.into())))
 }
 
 /// Returns the backends of an Ingress by host. An ingress-nginx redirect has none: its rules must name a Service, but
@@ -418,7 +419,7 @@ pub(super) fn template_backends(body: Node<'_>, warnings: &mut Vec<FieldError>) 
         metadata: Option<Metadata<'a>>,
     }
     let metadata = body.read::<Object<'_>>("")?.metadata.unwrap_or_default();
-    let ingress = Ingress { fact: Arc::default(), backends: backends(body, &metadata, warnings)?, status_lost: None };
+    let ingress = IngressFact { backends: backends(body, &metadata, warnings)?, ..IngressFact::default() };
     Ok(Some(Resource::Ingress(ingress.into())))
 }
 
@@ -454,9 +455,10 @@ fn node(input: &mut Input<'_>) -> Parsed {
     let ready = conditions.into_iter().flatten().find(|condition| condition.kind.as_str() == "Ready");
     let is_unready = ready.and_then(|ready| ready.status).is_some_and(|status| status.as_str() != "True");
     let is_unavailable = is_unready || spec.is_some_and(|spec| spec.unschedulable == Some(true));
-    let fact = NodeAddresses { external: of_type("ExternalIP"), internal: of_type("InternalIP"), is_unavailable };
-    let has_addresses = !fact.external.is_empty() || !fact.internal.is_empty();
     let is_excluded =
         input.label("node.kubernetes.io/exclude-from-external-load-balancers").is_some_and(|value| value != "false");
-    Ok(has_addresses.then(|| Resource::NodeAddresses(NodeObject { fact, is_excluded }.into())))
+    let fact =
+        NodeAddresses { external: of_type("ExternalIP"), internal: of_type("InternalIP"), is_unavailable, is_excluded };
+    let has_addresses = !fact.external.is_empty() || !fact.internal.is_empty();
+    Ok(has_addresses.then(|| Resource::NodeAddresses(fact.into())))
 }

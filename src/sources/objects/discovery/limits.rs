@@ -4,7 +4,7 @@
 
 use mcdns_model::{
     Resource,
-    discovery::{GatewayFact, RouterFact, ServiceObject},
+    discovery::{GatewayFact, RouterFact, ServiceFact},
 };
 
 use crate::objects::field::FieldError;
@@ -25,7 +25,7 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
     let count = |services: Option<&Vec<_>>| services.map_or(0, Vec::len);
     let (annotations, hosts, backends, parents) = match resource {
         Resource::Ingress(ingress) => {
-            let (fact, backends) = (&ingress.fact, ingress.backends.values().map(|one| one.services.len()).sum());
+            let (fact, backends) = (ingress, ingress.backends.values().map(|one| one.services.len()).sum());
             (&fact.annotations, fact.hosts.len() + fact.tls_wildcards.len(), backends, 0)
         }
         Resource::Gateway(object) if let GatewayFact::Route(route) = &*object.fact => {
@@ -58,12 +58,12 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
     check_sizes("spec", &sizes)
 }
 
-fn check_service(service: &ServiceObject) -> Result<(), FieldError> {
-    let mut hosts = service.details.hostnames.len();
+fn check_service(service: &ServiceFact) -> Result<(), FieldError> {
+    let mut hosts = service.hostnames.len();
     let mut pairs = 0;
     if let Some(annotations) = service.annotated.as_ref().map(|details| &details.annotations) {
         let annotated = &annotations.hosts("hostname") | &annotations.hosts("internal-hostname");
-        hosts += annotated.iter().filter(|host| !service.details.has_hostname(host)).count();
+        hosts += annotated.iter().filter(|host| !service.has_hostname(host)).count();
         pairs = annotated.len().saturating_mul(annotations.targets().map_or(0, |all| all.len()));
     }
     let sizes = [(hosts, MAX_SERVICE_HOSTS, "hosts"), (pairs, MAX_SERVICE_PAIRS, "pairs of a host and a target")];

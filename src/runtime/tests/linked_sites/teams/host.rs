@@ -14,8 +14,8 @@ use mcdns_model::{
     WorkloadRef,
     discovery::{
         Acceptance, AnnotatedService, Annotations, Gateway, GatewayDetails, GatewayFact, GatewayObject, HostBackends,
-        Ingress, IngressFact, Listener, Parent, ParentRef, Route, RouteNamespaces, RouteRules, ServiceFact,
-        ServiceType, SliceFact,
+        IngressFact, Listener, Parent, ParentRef, Route, RouteNamespaces, RouteRules, ServiceFact, ServiceType,
+        SliceFact,
     },
     traffic::{FailoverPolicy, Policy, ReadinessPolicy, Tier},
 };
@@ -252,7 +252,7 @@ impl Member {
 
 fn ingress(load_balancer: Vec<LoadBalancerItem>, backends: HostBackends) -> (ResourceKind, Resource) {
     let fact = IngressFact { is_labelled: true, hosts: vec![HOST.to_owned()], load_balancer, ..IngressFact::default() };
-    let ingress = Ingress { fact: fact.into(), backends: [(HOST.to_owned(), backends)].into(), status_lost: None };
+    let ingress = IngressFact { backends: [(HOST.to_owned(), backends)].into(), ..fact };
     (ResourceKind::DiscoveredIngress, Resource::Ingress(ingress.into()))
 }
 
