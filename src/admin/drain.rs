@@ -354,9 +354,9 @@ fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
     });
     let written = serde_json::from_value(written).map_err(|_| ApiError::internal())?;
     let (message, finding) = match validate_drain(&written) {
-        Err(error) => (format!("{}: {}", error.field.as_deref().unwrap_or_default(), error.message), error.finding),
+        Err(error) => (format!("{}: {}", error.field.as_deref().unwrap_or_default(), error.message), *error),
         Ok(_) => match engine.inspect().diagnose_drain(spec).into_iter().next() {
-            Some((_, diagnostic)) => (diagnostic.message.clone(), diagnostic.finding),
+            Some((_, diagnostic)) => (diagnostic.message.clone(), diagnostic),
             None => return Ok(()),
         },
     };

@@ -8,7 +8,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
 use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
     ObjectRef, Timestamp, WorkloadRef,
-    check::{Diagnostic, OneLine, hints},
+    check::{Finding, OneLine, hints},
     collections::StableSort as _,
 };
 use mcdns_runtime::{SourceId, State};
@@ -58,11 +58,11 @@ pub struct ExplainedName {
 
 impl ExplainedName {
     /// Adds those of the `findings` that are about the name's workload, except those about its other host names.
-    pub fn add_findings<'d>(&mut self, engine: &Engine, findings: impl Iterator<Item = &'d Diagnostic>) {
+    pub fn add_findings<'d>(&mut self, engine: &Engine, findings: impl Iterator<Item = &'d Finding>) {
         let owners: Vec<_> = engine.served().filter_map(|view| view.owner_of(&self.explanation.name)).collect();
         let Some(owner) = owners.last() else { return };
         let workload = WorkloadRef { kind: owner.workload_kind(), name: owner.name.clone() };
-        let concerns_name = |finding: &&Diagnostic| {
+        let concerns_name = |finding: &&Finding| {
             let record = finding.subject.as_ref().and_then(ObjectRef::record);
             record.is_none_or(|record| record.host().is_none() || owners.contains(&record))
         };
@@ -171,7 +171,7 @@ pub fn add_answers<'d>(
     clients: &Arc<ClientMap>,
     knows_zones: bool,
     explanation: Explanation,
-    findings: impl IntoIterator<Item = &'d Diagnostic>,
+    findings: impl IntoIterator<Item = &'d Finding>,
 ) -> ExplainedName {
     let explanation = with_hints(name, explanation, findings);
     let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
@@ -195,7 +195,7 @@ pub fn add_answers<'d>(
 pub(crate) fn with_hints<'d>(
     name: &OwnerName,
     mut explanation: Explanation,
-    findings: impl IntoIterator<Item = &'d Diagnostic>,
+    findings: impl IntoIterator<Item = &'d Finding>,
 ) -> Explanation {
     explanation.hints.splice(0..0, hints(name, explanation.record.is_none(), findings));
     explanation

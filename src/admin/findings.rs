@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     Timestamp,
-    check::{Diagnostic, Finding, FindingCode, Place, Reason, Severity},
+    check::{Finding, FindingCode, Place, Reason, Severity},
     collections::StableSort as _,
 };
 use mcdns_runtime::{Problem, ProblemList};
@@ -71,9 +71,9 @@ impl From<&Problem> for ReportedFinding {
     }
 }
 
-impl From<&Diagnostic> for ReportedFinding {
-    fn from(diagnostic: &Diagnostic) -> Self {
-        let Finding { place, object, field, code, severity, message, help } = diagnostic.finding.clone();
+impl From<&Finding> for ReportedFinding {
+    fn from(diagnostic: &Finding) -> Self {
+        let Finding { place, object, field, code, severity, message, help, reason, .. } = diagnostic.clone();
         Self {
             place,
             object,
@@ -82,7 +82,7 @@ impl From<&Diagnostic> for ReportedFinding {
             severity,
             message,
             help,
-            reason: Some(diagnostic.reason.as_str().to_owned()),
+            reason: Some(reason.as_str().to_owned()),
             since: None,
             repeated: false,
         }
@@ -91,12 +91,11 @@ impl From<&Diagnostic> for ReportedFinding {
 
 /// If the reason is missing, unknown, or belongs to another code, the code is used as the reason. The API does not send
 /// the subject (the typed reference to the object), so it is not restored.
-impl From<ReportedFinding> for Diagnostic {
+impl From<ReportedFinding> for Finding {
     fn from(reported: ReportedFinding) -> Self {
         let ReportedFinding { place, object, field, code, severity, message, help, reason, .. } = reported;
         let reason = reason.as_deref().and_then(Reason::parse).filter(|reason| reason.code() == code);
-        let finding = Finding { place, object, field, code, severity, message, help };
-        Self { reason: reason.unwrap_or(Reason::Code(code)), ..finding.into() }
+        Self { place, object, field, severity, help, ..Self::new(reason.unwrap_or(Reason::Code(code)), message) }
     }
 }
 
@@ -108,11 +107,11 @@ mod tests {
 
     #[test]
     fn a_finding_is_sent_like_its_diagnostic_and_read_back() {
-        let diagnostic = Diagnostic::new(Reason::DrainBlocked, "no healthy pool").about("Drain fed/c1");
+        let diagnostic = Finding::new(Reason::DrainBlocked, "no healthy pool").about("Drain fed/c1");
         let diagnostic = diagnostic.at(&"drain.yaml".into(), 3, 1).field("spec.to").help("name another pool");
         let text = serde_json::to_string(&ReportedFinding::from(&diagnostic)).expect("JSON");
         assert_eq!(text, serde_json::to_string(&diagnostic).expect("JSON"));
-        assert_eq!(Diagnostic::from(serde_json::from_str::<ReportedFinding>(&text).expect("a finding")), diagnostic);
+        assert_eq!(Finding::from(serde_json::from_str::<ReportedFinding>(&text).expect("a finding")), diagnostic);
     }
 
     #[test]
@@ -122,7 +121,7 @@ mod tests {
             if let Some(reason) = reason {
                 sent["reason"] = reason.into();
             }
-            let read = Diagnostic::from(serde_json::from_value::<ReportedFinding>(sent).expect("a finding"));
+            let read = Finding::from(serde_json::from_value::<ReportedFinding>(sent).expect("a finding"));
             assert_eq!(read.reason, Reason::Code(FindingCode::NoTargets), "{reason:?}");
         }
     }

@@ -13,7 +13,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Explanation};
 use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
-    check::{Diagnostic, shorten},
+    check::{Finding, shorten},
     collections::CollectBTree as _,
     health::Health,
 };
@@ -134,9 +134,9 @@ pub fn suggested_service(name: &OwnerName) -> Option<WorkloadRef> {
 pub(crate) fn describe_findings<'d>(
     engine: &Engine,
     workload: &WorkloadRef,
-    findings: impl Iterator<Item = &'d Diagnostic>,
+    findings: impl Iterator<Item = &'d Finding>,
 ) -> Vec<String> {
-    let is_about_workload = |finding: &&Diagnostic| {
+    let is_about_workload = |finding: &&Finding| {
         let subject = finding.subject.as_ref().and_then(|subject| engine.inspect().workload_of(subject));
         subject.is_some_and(|(other, _)| other == *workload)
     };
@@ -161,7 +161,7 @@ fn namespaces_with_namesake(engine: &Engine, workload: &WorkloadRef) -> Vec<Stri
 impl ExplainedObject {
     /// Collects what the engine knows. The engine sees only selected objects, so call [`ExplainedObject::look_up`]
     /// next.
-    pub fn new<'d>(engine: &Engine, workload: &WorkloadRef, findings: impl Iterator<Item = &'d Diagnostic>) -> Self {
+    pub fn new<'d>(engine: &Engine, workload: &WorkloadRef, findings: impl Iterator<Item = &'d Finding>) -> Self {
         let inspector = engine.inspect();
         let records = inspector.records_of_workload(workload);
         let selected: BTreeSet<_> = records.iter().flat_map(|key| inspector.selected_clusters(key)).collect_btree();

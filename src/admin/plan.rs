@@ -8,7 +8,7 @@ use std::{borrow::Cow, sync::Arc};
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::PublishingEstimate;
-use mcdns_model::check::{Diagnostic, Finding, FindingCode, OneLine, Reason, Severity};
+use mcdns_model::check::{Finding, FindingCode, OneLine, Reason, Severity};
 use mcdns_plan::{Plan, PlanReport, SkipReason};
 use mcdns_publish::{PublishError, Publisher, PublisherViews, Publishing, Reviewed, ZoneReport, usage::ZoneUsage};
 use mcdns_runtime::{RuntimeHandle, SourceId, State};
@@ -72,7 +72,7 @@ struct JsonReport<'a> {
     #[serde(flatten)]
     report: PlanReport<'a>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    findings: &'a [Diagnostic],
+    findings: &'a [Finding],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     estimates: &'a [PublishingEstimate],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -150,11 +150,11 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
 }
 
 /// All errors and warnings except those of the publishers, which the plans repeat.
-fn input_findings(state: &State) -> Vec<Diagnostic> {
+fn input_findings(state: &State) -> Vec<Finding> {
     let mut findings = state.diagnostics();
     findings.retain(|finding| finding.severity != Severity::Info);
     let of_publishers = state.diagnostics_of(SourceId::PUBLISHERS);
-    findings.retain(|finding| !of_publishers.iter().any(|diagnostic| diagnostic.finding == finding.finding));
+    findings.retain(|finding| !of_publishers.iter().any(|diagnostic| diagnostic.reads_like(finding)));
     findings
 }
 
@@ -165,7 +165,7 @@ pub fn render_plans(
     publishers: &[Arc<dyn Publisher>],
     views: &PublisherViews,
     failed: Vec<(String, OwnerName, PublishError)>,
-    findings: &[Diagnostic],
+    findings: &[Finding],
     output: PlanFormat,
 ) -> PlanAnswer {
     let line = |(publisher, apex, error)| OneLine(&format!("{publisher} {apex}: {error}")).to_string();
@@ -176,14 +176,13 @@ pub fn render_plans(
     });
     let usage = &usage.collect::<Vec<_>>();
     let findings = &findings.iter().cloned().chain(usage.iter().filter_map(ZoneUsage::finding)).collect::<Vec<_>>();
-    let plain: Vec<Finding> = findings.iter().map(|one| one.finding.clone()).collect();
     let mut titled = Cow::Borrowed(plans);
     for (index, Plan { publisher, .. }) in plans.iter().enumerate() {
         if let Some(view) = views.of(publisher) {
             titled.to_mut()[index].publisher = format!("{publisher} (view {view})");
         }
     }
-    let report = PlanReport { plans: &titled, failed: &failed, findings: &plain };
+    let report = PlanReport { plans: &titled, failed: &failed, findings };
     let estimates = &estimate_plans(plans, publishers);
     let mut messages: Vec<_> =
         usage.iter().map(|one| format!("{} {}: {}", one.publisher, one.zone.fqdn(), one.summary())).collect();

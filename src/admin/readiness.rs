@@ -23,6 +23,6 @@ pub(crate) fn report(admin: &Admin) -> (StatusCode, String) {
     // A hold never makes a replica unready: all replicas have it, and they are answering correctly.
     let holds = release::summaries(admin, &status.holds);
     lines.extend(holds.iter().map(|hold| format!("held: {}; mcdns release {}", OneLine(&hold.message), hold.checksum)));
-    lines.extend(problems.into_iter().map(|one| one.finding.message));
+    lines.extend(problems.into_iter().map(|one| one.message));
     (if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, lines.join("\n") + "\n")
 }

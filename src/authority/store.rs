@@ -32,7 +32,7 @@ use mcdns_config::Settings;
 use mcdns_control::named::NamedObject;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::CollectBTree as _,
 };
 use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, SourceStatus, error_chain};
@@ -163,7 +163,7 @@ struct FailedWrites {
     update: Option<(StoreError, Instant)>,
     copy: Option<StoreError>,
     /// The finding about these failures as of the last [`Store::note`].
-    finding: Option<Diagnostic>,
+    finding: Option<Finding>,
 }
 
 struct Host {
@@ -238,7 +238,7 @@ impl StoreError {
         }
     }
 
-    fn diagnose(&self, message: &str) -> Diagnostic {
+    fn diagnose(&self, message: &str) -> Finding {
         let (reason, help) = match self {
             Self::Refused(_) => (
                 Reason::ZoneStoreRefused,
@@ -255,11 +255,11 @@ impl StoreError {
             }
             Self::Held(checksum) => {
                 let help = format!("restore it, or delete the records with `mcdns release {checksum}`");
-                return Diagnostic::new(Reason::DeletionHeld, message).help(help);
+                return Finding::new(Reason::DeletionHeld, message).help(help);
             }
             Self::Unmarked(cause) => return cause.diagnose(message),
         };
-        Diagnostic::new(reason, message).help(help)
+        Finding::new(reason, message).help(help)
     }
 }
 
@@ -580,7 +580,7 @@ impl Store {
     pub(crate) fn status(&self, meanwhile: &str) -> SourceStatus {
         let Some(error) = lock(&self.problem).clone() else {
             let finding = lock(&self.failed_writes).finding.clone();
-            return SourceStatus::with_findings(finding.map(Diagnostic::mark_stale));
+            return SourceStatus::with_findings(finding.map(Finding::mark_stale));
         };
         let is_in_use = matches!(error, StoreError::Unmarked(_));
         let meanwhile = if is_in_use { "it is in use, but a new replica might not notice its loss" } else { meanwhile };

@@ -11,7 +11,7 @@ use mcdns_dns::{OwnerName, Serial, Soa};
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Timestamp,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::CollectBTree as _,
 };
 use serde_json::Value;
@@ -100,13 +100,13 @@ impl Catalog {
     }
 
     /// Findings about master files whose serial is not above the computed ones of their zone.
-    pub fn serial_findings(&self, engine: &Engine) -> Vec<Diagnostic> {
+    pub fn serial_findings(&self, engine: &Engine) -> Vec<Finding> {
         let finding = |apex: &OwnerName| {
             let file = engine.inspect().static_serial(apex)?;
             let last = self.serials.highest(apex)?;
             let message = format!("the master file of {apex} has the serial {file}, but the zone has reached {last}");
             let help = "give the file a higher serial; secondaries ignore any server that uses the lower one";
-            Some(Diagnostic::new(Reason::SerialBehind, message).help(help))
+            Some(Finding::new(Reason::SerialBehind, message).help(help))
         };
         self.numbered.iter().filter_map(finding).collect()
     }

@@ -1,6 +1,6 @@
 //! The setting `findings.accept`: warnings that the operator has acknowledged, which are downgraded to information.
 
-use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason, Severity, nearest};
+use mcdns_model::check::{Finding, FindingCode, Reason, Severity, nearest};
 
 use super::{Settings, layers::Layers, schema};
 
@@ -13,7 +13,7 @@ pub struct AcceptedWarning {
 
 impl AcceptedWarning {
     /// Whether this entry accepts a finding. Errors are never accepted.
-    pub fn matches(&self, finding: &Diagnostic) -> bool {
+    pub fn matches(&self, finding: &Finding) -> bool {
         let subject =
             finding.object.as_deref().or(finding.place.as_ref().map(|place| &*place.file)).unwrap_or_default();
         finding.severity == Severity::Warning

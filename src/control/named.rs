@@ -8,7 +8,7 @@ use kube::{
     Api, Resource,
     api::{ListParams, PostParams, WatchEvent, WatchParams},
 };
-use mcdns_model::check::Diagnostic;
+use mcdns_model::check::Finding;
 use mcdns_runtime::{RuntimeHandle, SourceId, SourceStatus};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -76,7 +76,7 @@ impl Problem {
             if let Some(message) = &message {
                 tracing::warn!("{message}");
             }
-            runtime.report_status(self.source, SourceStatus::with_findings(message.as_ref().map(Diagnostic::stale)));
+            runtime.report_status(self.source, SourceStatus::with_findings(message.as_ref().map(Finding::stale)));
             self.message = message;
         }
     }

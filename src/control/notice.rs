@@ -15,7 +15,7 @@
 
 use mcdns_model::{
     EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,
-    check::{Diagnostic, EventRule, FindingCode, Severity},
+    check::{EventRule, Finding, FindingCode, Severity},
 };
 use mcdns_runtime::{Problem, SourceId};
 
@@ -51,7 +51,7 @@ impl Notice {
     /// Returns the Event for a diagnostic. Problems that concern no single object are attached to the leader `lease`.
     ///
     /// Returns `None` if the subject is not in the host cluster, or if a condition already reports the problem.
-    pub fn from_diagnostic(diagnostic: &Diagnostic, lease: &Regarding) -> Option<Self> {
+    pub fn from_diagnostic(diagnostic: &Finding, lease: &Regarding) -> Option<Self> {
         if diagnostic.reason.event() == EventRule::Never {
             return None;
         }
@@ -77,7 +77,7 @@ impl Notice {
     }
 
     /// Returns the Event for a diagnostic, on an object that the caller has chosen.
-    pub(crate) fn attached_to(regarding: Regarding, diagnostic: &Diagnostic) -> Self {
+    pub(crate) fn attached_to(regarding: Regarding, diagnostic: &Finding) -> Self {
         Self {
             regarding,
             reason: event_reason(diagnostic),
@@ -94,7 +94,7 @@ impl Notice {
 
     /// Returns the Event for [`EventRule::AtEverySite`]. If the subject exists only at a linked site, the Event is
     /// attached to the leader Lease. Its message therefore names the subject.
-    fn at_every_site(diagnostic: &Diagnostic, is_remote: bool, lease: &Regarding) -> Option<Self> {
+    fn at_every_site(diagnostic: &Finding, is_remote: bool, lease: &Regarding) -> Option<Self> {
         let key = diagnostic.key()?;
         let subject = regarding(key)?;
         let kind = key.kind.as_str();
@@ -125,10 +125,10 @@ pub(crate) fn needs_event(problem: &Problem) -> bool {
 }
 
 /// Returns the `reason` of an Event: the word that the diagnostic's `EventRule` names, or else the finding's code.
-pub(crate) fn event_reason(diagnostic: &Diagnostic) -> String {
+pub(crate) fn event_reason(diagnostic: &Finding) -> String {
     match diagnostic.reason.event() {
         EventRule::Named(reason) | EventRule::AtEverySite(reason) | EventRule::Unlisted(reason) => reason.to_owned(),
-        EventRule::ByCode | EventRule::UnlessRecord | EventRule::Never => diagnostic.finding.reason(),
+        EventRule::ByCode | EventRule::UnlessRecord | EventRule::Never => diagnostic.condition_reason(),
     }
 }
 
@@ -157,7 +157,7 @@ fn regarding(key: &ObjectKey) -> Option<Regarding> {
 }
 
 /// Distinguishes the Events with the same reason and object: by field, by the kind of objects concerned, or by DNS name.
-fn detail(diagnostic: &Diagnostic) -> &str {
+fn detail(diagnostic: &Finding) -> &str {
     match (&diagnostic.field, &diagnostic.watched, &diagnostic.dns_name) {
         (Some(field), ..) => field,
         (_, Some(kind), _) => kind,

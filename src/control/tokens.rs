@@ -31,7 +31,7 @@ use mcdns_api::MemberToken;
 use mcdns_backoff::Backoff;
 use mcdns_model::{
     ClusterName, Timestamp,
-    check::{Diagnostic, Reason, causes},
+    check::{Finding, Reason, causes},
 };
 use serde_json::json;
 use tokio::{sync::watch, time::Instant};
@@ -259,5 +259,5 @@ fn report(recorder: &Recorder, cluster: &ClusterName, secret: &SecretRef, outcom
         name: cluster.to_string(),
         uid: None,
     };
-    recorder.tell(Notice::attached_to(regarding, &Diagnostic::new(Reason::TokenRenewalFailed, error)));
+    recorder.tell(Notice::attached_to(regarding, &Finding::new(Reason::TokenRenewalFailed, error)));
 }

@@ -1,6 +1,6 @@
 //! Conditions in the status of an object.
 
-use mcdns_model::check::Diagnostic;
+use mcdns_model::check::Finding;
 
 /// The maximum number of findings in a condition's message, whose size the API server limits.
 const MAX_SUMMARIZED: usize = 20;
@@ -35,7 +35,7 @@ pub(crate) fn condition(
 }
 
 /// Joins findings into the message of a condition.
-pub(crate) fn summarize<'a>(mut findings: impl Iterator<Item = &'a Diagnostic>) -> String {
+pub(crate) fn summarize<'a>(mut findings: impl Iterator<Item = &'a Finding>) -> String {
     let mut messages: Vec<String> = findings.by_ref().take(MAX_SUMMARIZED).map(|finding| finding.summary()).collect();
     let more = findings.count();
     if more > 0 {

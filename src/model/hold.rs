@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
     ObjectKey, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     stored,
 };
@@ -67,14 +67,14 @@ fn is_application_namespace(namespace: &str, system_namespace: &str) -> bool {
 
 /// If all objects of a hold are in one application namespace, pass it as `namespace`. The finding about the hold then
 /// becomes a warning that names the namespace.
-pub fn for_namespace(mut finding: Diagnostic, namespace: Option<&Arc<str>>) -> Diagnostic {
+pub fn for_namespace(mut finding: Finding, namespace: Option<&Arc<str>>) -> Finding {
     let Some(namespace) = namespace else { return finding };
-    finding.finding.message = format!("in namespace {namespace}, {}", finding.message);
+    finding.message = format!("in namespace {namespace}, {}", finding.message);
     finding.with_severity(Severity::Warning)
 }
 
 /// Returns a warning for each application namespace whose deleted objects are held.
-pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namespace: &str) -> Vec<Diagnostic> {
+pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namespace: &str) -> Vec<Finding> {
     let mut by_namespace = SortedMap::new();
     for key in keys.iter().filter(|key| is_application_namespace(&key.namespace, system_namespace)) {
         by_namespace.entry(&key.namespace).or_insert((key, 0_usize)).1 += 1;
@@ -83,7 +83,7 @@ pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namesp
         let more = if count > 1 { format!(", like {} more of this namespace", count - 1) } else { String::new() };
         let message = format!("it is deleted but remains in effect{more}, because a mass deletion is held");
         let help = format!("if the deletion is intended, have an operator run `mcdns release {checksum}`");
-        Diagnostic::new(Reason::StillInEffect, message).with_severity(Severity::Warning).with_subject(first).help(help)
+        Finding::new(Reason::StillInEffect, message).with_severity(Severity::Warning).with_subject(first).help(help)
     });
     findings.collect()
 }

@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
     ClusterFact, ClusterName, Inventory, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
     discovery::{CLUSTER_NAME_LABEL, INVENTORY_LABEL},
 };
@@ -25,7 +25,7 @@ pub struct Inventories {
     chosen: SortedMap<ClusterName, (ObjectKey, Arc<Object>)>,
     /// The entries that were set since the last refresh.
     touched: BTreeSet<ObjectKey>,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
 }
 
 impl Inventories {
@@ -117,7 +117,7 @@ impl Inventories {
     }
 
     /// The findings about entries that are ignored or list a cluster twice.
-    pub fn findings(&self) -> &[Diagnostic] {
+    pub fn findings(&self) -> &[Finding] {
         &self.findings
     }
 
@@ -139,7 +139,7 @@ impl Inventories {
             let identities = self.identities.get(key).into_iter().flat_map(|(server, uid)| uid.iter().chain([server]));
             let identities: Vec<&String> = identities.filter(|identity| !identity.is_empty()).collect();
             let original = identities.iter().find_map(|identity| identified.get(*identity));
-            let ignored = |reason, message: String| Diagnostic::new(reason, message).at_origin(object.origin.as_ref());
+            let ignored = |reason, message: String| Finding::new(reason, message).at_origin(object.origin.as_ref());
             if let Some((winner, cluster)) = chosen.get_mut(&name) {
                 if winner.kind.inventory() == inventory {
                     let finding = ignored(
@@ -191,9 +191,9 @@ impl Inventories {
     }
 }
 
-fn joined_twice(twin: &str) -> Diagnostic {
+fn joined_twice(twin: &str) -> Finding {
     let message = format!("is the same cluster as {twin}, so cordoning or draining only one withdraws no address");
-    let finding = Diagnostic::new(Reason::ClusterJoinedTwice, message).with_severity(Severity::Warning);
+    let finding = Finding::new(Reason::ClusterJoinedTwice, message).with_severity(Severity::Warning);
     finding.help("remove one of the two members, for example with `mcdns unjoin NAME`")
 }
 

@@ -42,7 +42,7 @@ use std::{
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     traffic::Probe,
     turns::Lane,
@@ -128,7 +128,7 @@ struct Shared {
 
 #[derive(Default)]
 struct Findings {
-    by_subject: SortedMap<String, Diagnostic>,
+    by_subject: SortedMap<String, Finding>,
     is_changed: bool,
 }
 
@@ -275,7 +275,7 @@ async fn report_queue(client: Arc<Client>, shared: Arc<Shared>) {
         while let Some(lane) = client.connections.busiest_lane() {
             let message = format!("probes wait for connections, and those of namespace {lane} use the most");
             let help = "have that team repair its backends or shorten its `timeout`, or raise the limit on open files";
-            let finding = Diagnostic::new(Reason::ProbesQueued, message).with_severity(Severity::Warning).help(help);
+            let finding = Finding::new(Reason::ProbesQueued, message).with_severity(Severity::Warning).help(help);
             shared.set_finding("connections", Some(finding));
             sleep(QUEUE_CHECK).await;
         }
@@ -344,7 +344,7 @@ impl Shared {
     }
 
     /// Sets or clears the finding about a subject.
-    fn set_finding(&self, subject: &str, finding: Option<Diagnostic>) {
+    fn set_finding(&self, subject: &str, finding: Option<Finding>) {
         let mut findings = lock(&self.findings);
         if findings.by_subject.get(subject) != finding.as_ref() {
             findings.by_subject.remove(subject);

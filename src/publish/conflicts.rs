@@ -2,7 +2,7 @@
 //! or altered.
 
 use mcdns_engine::ServedView;
-use mcdns_model::check::Diagnostic;
+use mcdns_model::check::Finding;
 
 use crate::{
     Destination, NamesToPublish,
@@ -13,7 +13,7 @@ use crate::{
 
 /// Finds the conflicts between a view and the limits of a publisher (an entry of `publish.to`), without contacting the
 /// provider.
-pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &OmittedLevels) -> Vec<Diagnostic> {
+pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &OmittedLevels) -> Vec<Finding> {
     let (publisher, mut findings) = (&destination.publisher, Vec::new());
     for apex in &written_zones(destination) {
         let (limits, cuts, mut found) = (publisher.limits(apex), Cuts::of(destination, apex), NoticesByName::new());

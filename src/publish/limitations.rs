@@ -9,7 +9,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
-    check::{Diagnostic, FindingCode, Severity},
+    check::{Finding, FindingCode, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
 };
 
@@ -44,16 +44,16 @@ impl Limitation {
     }
 
     /// The limitation as a finding about the policy.
-    pub fn diagnostic(&self) -> Diagnostic {
+    pub fn diagnostic(&self) -> Finding {
         let help = "the rest of the policy is in effect there, and mcdns's own answers follow all of it";
         let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &self.policy.namespace, &self.policy.name);
-        Diagnostic::new(FindingCode::NotPublished, self.summary()).help(help).with_subject(&subject)
+        Finding::new(FindingCode::NotPublished, self.summary()).help(help).with_subject(&subject)
     }
 }
 
 impl RatedLimitation {
     /// The limitation as a finding about the policy.
-    pub fn diagnostic(&self) -> Diagnostic {
+    pub fn diagnostic(&self) -> Finding {
         self.limitation.diagnostic().with_severity(self.severity)
     }
 }

@@ -4,7 +4,7 @@ use std::{net::IpAddr, time::Duration};
 
 use mcdns_dns::{OwnerName, Rrset, Ttl, rdata_address};
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     view::is_private,
 };
 
@@ -43,10 +43,10 @@ impl ZoneLimits {
 }
 
 /// The finding for an entry in a publisher's `zones` that mcdns has no zone for.
-pub fn zone_without_domain(publisher: &str, apex: &OwnerName) -> Diagnostic {
+pub fn zone_without_domain(publisher: &str, apex: &OwnerName) -> Finding {
     let message =
         format!("publisher {publisher} has the zone {apex}, but no Domain does, so nothing is published there");
-    Diagnostic::new(Reason::ZoneWithoutDomain, message)
+    Finding::new(Reason::ZoneWithoutDomain, message)
         .help("create a Domain for that zone, or correct `zones` of the publisher")
 }
 

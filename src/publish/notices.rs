@@ -10,7 +10,7 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
 use mcdns_model::{
-    check::{Diagnostic, FindingCode, Reason, Severity, shorten},
+    check::{Finding, FindingCode, Reason, Severity, shorten},
     collections::SortedMap,
 };
 
@@ -76,7 +76,7 @@ pub(crate) enum Obstacle {
 #[derive(Debug, Default)]
 pub struct NoticesByOwner {
     /// Those for the operator of the zone.
-    pub of_zone: Vec<Diagnostic>,
+    pub of_zone: Vec<Finding>,
     /// Those for whoever wrote the objects of a name.
     pub of_names: Vec<NameNotice>,
 }
@@ -87,7 +87,7 @@ pub struct NameNotice {
     /// The name.
     pub name: OwnerName,
     /// The finding, without a subject.
-    pub finding: Diagnostic,
+    pub finding: Finding,
     /// Whether it says why the plan skips the name.
     pub explains_skip: bool,
 }
@@ -111,7 +111,7 @@ impl Notices {
     }
 
     /// Returns the findings for a plan, which lists only a few of each kind.
-    pub(crate) fn findings(&self, publisher: &str, apex: &OwnerName, is_dry_run: bool) -> Vec<Diagnostic> {
+    pub(crate) fn findings(&self, publisher: &str, apex: &OwnerName, is_dry_run: bool) -> Vec<Finding> {
         let mut findings = findings(&self.0.lock().unwrap_or_else(PoisonError::into_inner), publisher, apex);
         findings.extend(is_dry_run.then(|| dry_run_finding(publisher, apex)));
         findings
@@ -144,14 +144,14 @@ impl Notices {
     }
 }
 
-fn dry_run_finding(publisher: &str, apex: &OwnerName) -> Diagnostic {
+fn dry_run_finding(publisher: &str, apex: &OwnerName) -> Finding {
     let message = format!("{apex} at {publisher}: this is a dry run, so no change, failover or drain is written");
-    Diagnostic::new(Reason::DryRun, message).with_severity(Severity::Info).help("set policy: sync to write")
+    Finding::new(Reason::DryRun, message).with_severity(Severity::Info).help("set policy: sync to write")
 }
 
 /// Converts notices to findings, at most `MAX_LISTED` of each kind. The last finding of a kind says how many were left
 /// out.
-pub(crate) fn findings(notices: &NoticesByName, publisher: &str, apex: &OwnerName) -> Vec<Diagnostic> {
+pub(crate) fn findings(notices: &NoticesByName, publisher: &str, apex: &OwnerName) -> Vec<Finding> {
     let (mut kinds, mut hidden) = (Vec::<Vec<(&OwnerName, &Notice)>>::new(), BTreeSet::new());
     for (name, notice) in notices.iter().flat_map(|(name, all)| all.iter().map(move |notice| (name, notice))) {
         if matches!(notice, Notice::HidesWildcard(ancestor) if !hidden.insert(ancestor)) {
@@ -199,9 +199,9 @@ impl fmt::Display for Obstacle {
 }
 
 impl Notice {
-    fn finding(&self, name: &OwnerName, publisher: &str, apex: &OwnerName, suffix: &str) -> Diagnostic {
+    fn finding(&self, name: &OwnerName, publisher: &str, apex: &OwnerName, suffix: &str) -> Finding {
         let (reason, severity, message, help) = self.describe(name);
-        let finding = Diagnostic::new(reason, format!("{apex} at {publisher}: {message}{suffix}"));
+        let finding = Finding::new(reason, format!("{apex} at {publisher}: {message}{suffix}"));
         finding.with_severity(severity).help(help)
     }
 

@@ -15,7 +15,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{DrainedNames, Engine, ServedView, Update};
 use mcdns_model::{
     RecordId,
-    check::Diagnostic,
+    check::Finding,
     collections::{CollectBTree as _, SortedSet},
     site::SiteName,
 };
@@ -251,7 +251,7 @@ impl Publishing {
     }
 
     /// The findings about the published names of a zone, as of the last plan or preview.
-    pub fn notices(&self, publisher: &str, apex: &OwnerName) -> Vec<Diagnostic> {
+    pub fn notices(&self, publisher: &str, apex: &OwnerName) -> Vec<Finding> {
         self.handle(publisher, apex)
             .map(|handle| handle.notices.findings(publisher, apex, handle.is_dry_run))
             .unwrap_or_default()

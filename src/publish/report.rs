@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Timestamp,
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::CollectBTree as _,
 };
 use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
@@ -194,7 +194,7 @@ impl ZoneReport {
     }
 
     /// The last error as a finding, with its remedy.
-    pub fn failure(&self) -> Option<Diagnostic> {
+    pub fn failure(&self) -> Option<Finding> {
         let error = self.last_error.as_deref()?;
         let (cause, remedy) = match self.last_error_kind {
             Some("denied") => {
@@ -211,7 +211,7 @@ impl ZoneReport {
         // The records of a deleted zone are gone.
         let records = if self.last_error_kind == Some("no-zone") { "" } else { "existing records stay, and " };
         let help = format!("{remedy}; {records}mcdns retries");
-        Some(Diagnostic::new(FindingCode::PublisherFailing, message).help(help))
+        Some(Finding::new(FindingCode::PublisherFailing, message).help(help))
     }
 
     /// The condition of the Domain of the zone.
@@ -276,7 +276,7 @@ mod tests {
         let mut report = ZoneReport::new(&parts.zone);
         report.last_error = Some("no zone example.com".to_owned());
         report.last_error_kind = Some("no-zone");
-        let help = report.failure().and_then(|one| one.finding.help);
+        let help = report.failure().and_then(|one| one.help);
         assert_eq!(help.as_deref(), Some("the publisher's settings must select an existing zone; mcdns retries"));
     }
 

@@ -3,7 +3,7 @@
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::StableSort as _,
 };
 use mcdns_plan::Change;
@@ -93,7 +93,7 @@ impl ZoneUsage {
     }
 
     /// A warning if the zone is nearly full, or an error if the changes do not fit.
-    pub fn finding(&self) -> Option<Diagnostic> {
+    pub fn finding(&self) -> Option<Finding> {
         let RecordSets { current, planned, quota } = self.record_sets?;
         // The message has a percentage instead of a count, so that it does not change with every added name.
         let percent = (planned * 100).checked_div(quota).filter(|percent| *percent >= WARNING_PERCENT)?;
@@ -108,7 +108,7 @@ impl ZoneUsage {
             (Severity::Warning, format!("needs {percent}% of its quota"), help)
         };
         let message = format!("{} at {}: the hosted zone {problem} of {quota} record sets", self.zone, self.publisher);
-        Some(Diagnostic::new(Reason::RecordSetQuota, message).with_severity(severity).help(help))
+        Some(Finding::new(Reason::RecordSetQuota, message).with_severity(severity).help(help))
     }
 }
 

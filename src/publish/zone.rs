@@ -28,7 +28,7 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{Timestamp, check::Diagnostic, collections::SortedMap};
+use mcdns_model::{Timestamp, check::Finding, collections::SortedMap};
 use mcdns_plan::{CurrentZone, GuardOptions, ManagerId, Plan, PlanOptions};
 
 use crate::{
@@ -175,7 +175,7 @@ impl PublishedZone {
     }
 
     /// The findings about names that are published. Every plan and preview updates them.
-    pub fn notices(&self) -> Vec<Diagnostic> {
+    pub fn notices(&self) -> Vec<Finding> {
         self.notices.findings(self.config.publisher.name(), &self.config.apex, self.config.is_dry_run)
     }
 

@@ -7,9 +7,7 @@ use std::{collections::BTreeSet, future, time::Duration};
 
 use futures::future::BoxFuture;
 use mcdns_engine::{TrafficChanges, Update};
-use mcdns_model::{
-    RecordId, check::Diagnostic, collections::SortedSet, site::StatementKey, zone_serial::PublishedSerial,
-};
+use mcdns_model::{RecordId, check::Finding, collections::SortedSet, site::StatementKey, zone_serial::PublishedSerial};
 
 use crate::{SourceId, State, problems::Problem};
 
@@ -31,7 +29,7 @@ pub struct Commit {
     /// Records whose status may have changed, besides those in `updates`.
     pub statuses: BTreeSet<RecordId>,
     /// Findings that were not reported before.
-    pub new_findings: Vec<(SourceId, Diagnostic)>,
+    pub new_findings: Vec<(SourceId, Finding)>,
     /// Problems that have begun or changed. The event loop sets this when it rebuilds the list.
     pub new_problems: Vec<Problem>,
     /// Problems that have ended, set together with `new_problems`.

@@ -7,7 +7,7 @@ use mcdns_config::Settings;
 use mcdns_engine::{Engine, Memory, TrafficMemory, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Timestamp,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{CollectBTree as _, SortedMap},
     site::{Links, SiteName},
 };
@@ -100,7 +100,7 @@ fn split_site_key(key: &str) -> Option<(&str, &str)> {
 /// The findings about everything in the state directory that could not be read.
 pub(crate) fn damage_event(state: &StateDirectory) -> SourceEvent {
     let finding = |StateWarning { file, line, reason }| {
-        Diagnostic::new(Reason::StateDamaged, format!("stored state is not fully readable: {reason}"))
+        Finding::new(Reason::StateDamaged, format!("stored state is not fully readable: {reason}"))
             .at(&file.to_string_lossy().into(), u32::try_from(line).unwrap_or_default(), 0)
             .help("all readable state is in use; check the volume, repeat lost cordons, and restart to clear this finding")
     };

@@ -40,7 +40,7 @@ impl Subscriber for ChangeLog {
             self.flush();
         }
         let new = commit.new_findings.iter().filter(|(source, _)| *source != SourceId::SETTINGS);
-        (self.report)(&new.map(|(_, new)| new.finding.clone()).collect::<Vec<_>>());
+        (self.report)(&new.map(|(_, new)| new.clone()).collect::<Vec<_>>());
     }
 }
 

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     Object, ObjectKey, Observation, Scope,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{CollectBTree as _, SortedMap},
 };
 
@@ -63,12 +63,12 @@ impl Overlay {
     }
 
     /// One warning for each overridden object.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
         // Skip auxiliary objects, which mcdns derives from part of another object. That object already gets the
         // warning.
         self.upper.iter().filter(|key| self.lower.contains_key(key) && !key.kind.is_companion()).map(|key| {
             let message = format!("is defined by two sources; the {} takes precedence", self.source.0);
-            Diagnostic::new(Reason::DuplicateSource, message).about(key).help("remove one of the definitions")
+            Finding::new(Reason::DuplicateSource, message).about(key).help("remove one of the definitions")
         })
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use mcdns_model::{
-    check::{Diagnostic, Finding, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
 };
 
@@ -27,9 +27,9 @@ pub fn log_findings(findings: &[Finding]) {
     }
 }
 
-fn log(event: &str, is_warning: bool, diagnostic: &Diagnostic, problem: Option<&Problem>) {
+fn log(event: &str, is_warning: bool, diagnostic: &Finding, problem: Option<&Problem>) {
     let object = problem.map_or_else(|| diagnostic.object.clone(), Problem::shown_object);
-    let finding = Finding { help: None, object, ..diagnostic.finding.clone() };
+    let finding = Finding { help: None, object, ..diagnostic.clone() };
     macro_rules! emit {
         ($level:ident) => {
             tracing::$level!(
@@ -107,7 +107,7 @@ impl Subscriber for ProblemLog {
             if (self.is_part_of_startup(problem) || problem.is_repeat()) && !has_warned {
                 continue;
             }
-            let finding = Finding { help: None, ..problem.finding.clone() };
+            let finding = Finding { help: None, ..problem.diagnostic.clone() };
             log("finding ended", false, &finding.into(), Some(problem));
         }
         let new: SortedSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
@@ -135,7 +135,7 @@ mod tests {
             (Reason::SourceStale, None, [false, false, true]),
             (Reason::WatchFailing, Some(0), [false; 3]),
         ] {
-            let diagnostic = Diagnostic::new(reason, "");
+            let diagnostic = Finding::new(reason, "");
             let problem = Problem { check: Topic::Members, parent, ..Problem::new(SourceId::ENGINE, diagnostic) };
             let mut log = ProblemLog::new(RuntimeHandle::new().0, true);
             let times = [10, 30, 40].map(|seconds| log.started + Duration::from_secs(seconds));

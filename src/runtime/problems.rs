@@ -7,7 +7,7 @@
 //! warning or error. A problem that another problem explains is a *consequence* of that root cause.
 //!
 //! The list is rebuilt at most two seconds after a change. A problem's owner follows from its subject, and its root
-//! cause from `Diagnostic::caused_by`. If the subject is a workload or a TrafficPolicy, its team gets the alert. A
+//! cause from `Finding::caused_by`. If the subject is a workload or a TrafficPolicy, its team gets the alert. A
 //! consequence has no alert, unless it is a team's error.
 
 mod causes;
@@ -24,7 +24,7 @@ use std::{ops::Deref, sync::Arc};
 pub use mcdns_model::check::Topic;
 use mcdns_model::{
     ClusterName, ResourceKind, Timestamp,
-    check::{Diagnostic, FindingCode, Reason, Severity, checklist::ScopeVerdicts},
+    check::{Finding, FindingCode, Reason, Severity, checklist::ScopeVerdicts},
     collections::{SortedMap, SortedSet},
 };
 
@@ -39,7 +39,7 @@ use crate::SourceId;
 pub struct Problem {
     /// The finding with its effective severity. The severity is lowered if the settings accept the warning, and a root
     /// cause is as severe as its worst consequence.
-    pub diagnostic: Diagnostic,
+    pub diagnostic: Finding,
     /// The component that has reported it.
     pub source: SourceId,
     /// The line of the checklist under which the problem is shown.
@@ -69,7 +69,7 @@ pub struct ProblemList {
 
 impl Problem {
     /// A problem without a root cause, in the check that suits it.
-    pub fn new(source: SourceId, diagnostic: Diagnostic) -> Self {
+    pub fn new(source: SourceId, diagnostic: Finding) -> Self {
         let check = topic_of(&diagnostic, source);
         Self { check, diagnostic, source, parent: None, since: None, repetition: Repetition::None }
     }
@@ -140,15 +140,15 @@ impl Problem {
 }
 
 impl Deref for Problem {
-    type Target = Diagnostic;
+    type Target = Finding;
 
-    fn deref(&self) -> &Diagnostic {
+    fn deref(&self) -> &Finding {
         &self.diagnostic
     }
 }
 
 /// Returns the check that shows a finding: the topic of its reason, or else the check for its subject.
-fn topic_of(finding: &Diagnostic, source: SourceId) -> Topic {
+fn topic_of(finding: &Finding, source: SourceId) -> Topic {
     use ResourceKind::{ArgoCluster, Cluster, Domain, FlomeshCluster, KarmadaCluster, Member};
     if let Some(topic) = finding.reason.topic() {
         return topic;

@@ -21,7 +21,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine};
 use mcdns_model::{
     NamespacedName, ObjectRef, Resource, ResourceKind,
-    check::Diagnostic,
+    check::Finding,
     collections::{CollectBTree as _, SortedMap},
 };
 use mcdns_plan::{GuardOptions, ManagerId};
@@ -73,7 +73,7 @@ pub struct Publishers {
     /// The site information that was last passed to the publishing leases.
     view: Arc<SiteView>,
     /// The last reported findings about publishing leases. They also depend on the reports of other sites.
-    lease_findings: Vec<Diagnostic>,
+    lease_findings: Vec<Finding>,
 }
 
 impl Publishers {
@@ -212,7 +212,7 @@ impl Publishers {
         self.runtime.submit(Input::Refresh(records));
     }
 
-    fn lease_findings(&self, state: &State) -> Vec<Diagnostic> {
+    fn lease_findings(&self, state: &State) -> Vec<Finding> {
         let leases = self.runtime.publishing().map(Publishing::leases).into_iter().flatten();
         let findings = leases
             .filter_map(|one| Some(about_domain(state.engine(), &one.1, lease::finding(state, &self.manager, &one)?)));
@@ -307,7 +307,7 @@ impl ViewSource for DesiredNames {
     }
 }
 
-pub(crate) fn about_domain(engine: &Engine, zone: &OwnerName, finding: Diagnostic) -> Diagnostic {
+pub(crate) fn about_domain(engine: &Engine, zone: &OwnerName, finding: Finding) -> Finding {
     match engine.inspect().domain_of(zone) {
         Some(domain) => finding.with_subject(ObjectRef::domain(&engine.facts().options().system_namespace, domain)),
         None => finding,

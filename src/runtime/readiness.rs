@@ -1,7 +1,7 @@
 //! Whether a server is ready, for `/readyz` and `mcdns status`.
 
 use mcdns_answer::Snapshot;
-use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_model::check::{Finding, Reason};
 use mcdns_serve::Condition;
 
 use crate::{Status, faults, plural};
@@ -18,7 +18,7 @@ pub struct ServerReadiness {
     /// Why the server is ready or not.
     pub summary: String,
     /// Problems with the state directory, and internal errors.
-    pub problems: Vec<Diagnostic>,
+    pub problems: Vec<Finding>,
 }
 
 impl ServerReadiness {
@@ -42,14 +42,14 @@ impl ServerReadiness {
         };
         let state = status.state.iter().flat_map(|state| state.status().problems);
         let state = state.map(|one| {
-            Diagnostic::new(Reason::StateUnwritable, format!("state: {}: {}", one.path.display(), one.reason))
+            Finding::new(Reason::StateUnwritable, format!("state: {}: {}", one.path.display(), one.reason))
                 .help("make the state directory writable, and check its free space")
         });
         let mut problems: Vec<_> = state.collect();
         problems.extend(faults::all().different.iter().map(|fault| {
             let message =
                 format!("fault: {fault}; data may be stale until a restart; see the log and please report it");
-            Diagnostic::new(Reason::InternalError, message).help("restart the server")
+            Finding::new(Reason::InternalError, message).help("restart the server")
         }));
         let is_ready =
             (zones > 0 || status.knows_zones) && !status.waits_for_addresses && keyless.is_none() && starting.is_none();

@@ -29,7 +29,7 @@ use std::{
 use mcdns_engine::{Engine, HoldSummary};
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Scope,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     hold::object_checksums,
     report::{Entry, ListId, ListState, Lists, SiteReport, Substitution},
@@ -124,12 +124,12 @@ impl Reports {
         self.discovery_hold.as_ref()
     }
 
-    pub(crate) fn discovery_finding(&self) -> Option<Diagnostic> {
+    pub(crate) fn discovery_finding(&self) -> Option<Finding> {
         let HoldSummary { checksum, message, .. } = self.discovery_hold.as_ref()?;
         let help = format!(
             "set sources.discovery.from again; to remove the names, run `mcdns release {checksum}` at the leader"
         );
-        Some(Diagnostic::new(Reason::DiscoveryOff, message.clone()).with_severity(Severity::Error).help(help))
+        Some(Finding::new(Reason::DiscoveryOff, message.clone()).with_severity(Severity::Error).help(help))
     }
 
     /// Ends the [hold](Self::discovery_hold) if it has this checksum. Returns whether it has.

@@ -16,7 +16,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{DynamicRecords, HoldSummary, Options};
 use mcdns_model::{
     InventoryReport, Observation,
-    check::Diagnostic,
+    check::Finding,
     report::Lists,
     traffic::{Probe, ProbeFlags, ProbeResult},
     zone_serial::PublishedSerial,
@@ -127,13 +127,13 @@ pub struct SourceStatus {
     pub lost: bool,
     /// The parts that may have names, but were never read.
     pub gaps: Vec<Gap>,
-    /// All current findings, with one for each part that is out of date; see [`Diagnostic::stale`].
-    pub findings: Vec<Diagnostic>,
+    /// All current findings, with one for each part that is out of date; see [`Finding::stale`].
+    pub findings: Vec<Finding>,
 }
 
 impl SourceStatus {
     /// A readable source with these findings.
-    pub fn with_findings(findings: impl IntoIterator<Item = impl Into<Diagnostic>>) -> Self {
+    pub fn with_findings(findings: impl IntoIterator<Item = Finding>) -> Self {
         Self { findings: findings.into_iter().map(Into::into).collect(), ..Self::default() }
     }
 }

@@ -28,7 +28,7 @@ use mcdns_catalog::Catalog;
 use mcdns_engine::{DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, Update};
 use mcdns_model::{
     ClusterName, RecordId, ResourceKind, Timestamp,
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::{SortedMap, StableSort as _},
     report::{ListId, ListState},
     traffic::{Confirmation, Drain},
@@ -253,30 +253,30 @@ impl State {
     }
 
     /// The findings that a source last reported.
-    pub fn diagnostics_of(&self, source: SourceId) -> &[Diagnostic] {
+    pub fn diagnostics_of(&self, source: SourceId) -> &[Finding] {
         self.sources.findings(source)
     }
 
     /// The findings of everything except the engine.
-    pub fn source_diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
+    pub fn source_diagnostics(&self) -> impl Iterator<Item = &Finding> {
         let others = self.sources.by_id.iter().filter(|(id, _)| !id.has_engine_findings());
         others.flat_map(|(_, status)| &status.findings)
     }
 
     /// All current findings about the input, sorted; an outage of a workload is not an error here. This visits all
     /// records.
-    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+    pub fn diagnostics(&self) -> Vec<Finding> {
         let mut all = self.with_own_findings(self.engine.inspect().diagnose());
         all.extend(self.source_diagnostics().cloned());
         all.stable_sort();
         all
     }
 
-    pub(crate) fn engine_findings(&self) -> Vec<Diagnostic> {
+    pub(crate) fn engine_findings(&self) -> Vec<Finding> {
         self.with_own_findings(self.engine.inspect().problems())
     }
 
-    fn with_own_findings(&self, mut findings: Vec<Diagnostic>) -> Vec<Diagnostic> {
+    fn with_own_findings(&self, mut findings: Vec<Finding>) -> Vec<Finding> {
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
         findings.extend(self.engine.inspect().diagnose_clients(&self.clients.options));
         findings.extend(self.engine.inspect().diagnose_missing_coordinates(self.clients.geoip.as_deref()));

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::HoldSummary;
 use mcdns_model::{
-    check::{Diagnostic, Severity},
+    check::{Finding, Severity},
     collections::{SortedMap, SortedSet},
 };
 use mcdns_serve::Condition;
@@ -35,10 +35,10 @@ pub struct Status {
 
 #[derive(Debug, Default)]
 pub(crate) struct SourceStatuses {
-    /// The statuses, without the findings that [report only staleness](Diagnostic::reports_only_staleness).
+    /// The statuses, without the findings that [report only staleness](Finding::reports_only_staleness).
     pub(crate) by_id: SortedMap<SourceId, SourceStatus>,
     /// The findings that leave data out of date. They are read after every input, so they are indexed here.
-    stale: SortedMap<SourceId, Vec<Diagnostic>>,
+    stale: SortedMap<SourceId, Vec<Finding>>,
     pub(crate) counts: BTreeMap<Severity, usize>,
 }
 
@@ -70,18 +70,18 @@ impl SourceStatuses {
         all.reduce(|one, other| InitialSync { zones: one.zones && other.zones, names: one.names && other.names })
     }
 
-    pub(crate) fn findings(&self, source: SourceId) -> &[Diagnostic] {
+    pub(crate) fn findings(&self, source: SourceId) -> &[Finding] {
         self.by_id.get(&source).map_or(&[], |status| &status.findings)
     }
 
     /// Everything that a source has reported: its findings about the input, and then those that report only staleness.
-    pub(crate) fn problems(&self, source: SourceId) -> impl Iterator<Item = &Diagnostic> {
+    pub(crate) fn problems(&self, source: SourceId) -> impl Iterator<Item = &Finding> {
         let stale = self.stale.get(&source).into_iter().flatten();
         self.findings(source).iter().chain(stale.filter(|finding| finding.reports_only_staleness()))
     }
 
     /// The findings of all sources that leave data out of date.
-    pub(crate) fn stale(&self) -> impl Iterator<Item = &Diagnostic> {
+    pub(crate) fn stale(&self) -> impl Iterator<Item = &Finding> {
         self.stale.values().flatten()
     }
 }

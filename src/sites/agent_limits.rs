@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     report::ListState,
     site::{Link, SiteRole},
 };
@@ -45,12 +45,12 @@ pub(crate) fn describe(site: &str, link: &Link) -> String {
 }
 
 /// Returns the finding about [`Peer::unmatched_limits`], if there are any.
-pub(crate) fn finding(site: &str, peer: &Peer) -> Option<Diagnostic> {
+pub(crate) fn finding(site: &str, peer: &Peer) -> Option<Finding> {
     let unmatched = peer.unmatched_limits().join(", ");
     if unmatched.is_empty() {
         return None;
     }
     let message = format!("{}; the agent reports nothing in {unmatched}", describe(site, &peer.link));
-    let finding = Diagnostic::new(Reason::OutsideSite, message).about(format!("Site {site}"));
+    let finding = Finding::new(Reason::OutsideSite, message).about(format!("Site {site}"));
     Some(finding.with_severity(Severity::Warning).help(REMEDY))
 }

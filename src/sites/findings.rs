@@ -4,7 +4,7 @@
 //! configuration, and renews a Lease there as its *heartbeat*.
 
 use mcdns_model::{
-    check::{Cause, Diagnostic, Reason, Severity},
+    check::{Cause, Finding, Reason, Severity},
     collections::SortedSet,
     site::Contact,
 };
@@ -13,16 +13,16 @@ use crate::{Roster, agent_limits, facts::near_limit};
 
 /// Returns the finding for a site that has merged the reports and run the engine the maximum number of times for one
 /// input, and still has work left.
-pub(crate) fn not_converged(site: &str) -> Diagnostic {
+pub(crate) fn not_converged(site: &str) -> Finding {
     let message = "merging the reports of linked sites did not settle, so answers may lag behind those reports";
-    Diagnostic::new(Reason::SitesUnsettled, message)
+    Finding::new(Reason::SitesUnsettled, message)
         .about(format!("Site {site}"))
         .with_severity(Severity::Warning)
         .help("mcdns continues with the next change; if this finding stays, restart the Pod and report a bug")
 }
 
 /// Warns the owner of each object that a site has left out of its report because of a size limit.
-pub(crate) fn about_withheld(roster: &Roster) -> Vec<Diagnostic> {
+pub(crate) fn about_withheld(roster: &Roster) -> Vec<Finding> {
     let peers = roster.peers().iter().filter_map(|(site, peer)| Some((&**site, peer.report.as_ref()?)));
     let own = roster.own_report.iter().map(|report| (&**roster.name(), report));
     let mut findings = Vec::new();
@@ -33,7 +33,7 @@ pub(crate) fn about_withheld(roster: &Roster) -> Vec<Diagnostic> {
                  last version that did"
             );
             let help = "split it, or reduce the names of its namespace; servers of this release accept larger objects";
-            let finding = Diagnostic::new(Reason::NotReported, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::NotReported, message).with_severity(Severity::Warning);
             findings.push(finding.with_subject(object).help(help));
         }
     }
@@ -41,13 +41,13 @@ pub(crate) fn about_withheld(roster: &Roster) -> Vec<Diagnostic> {
 }
 
 /// Returns the findings about each site's link, report, heartbeat and settings.
-pub(crate) fn about_links(roster: &Roster) -> Vec<Diagnostic> {
+pub(crate) fn about_links(roster: &Roster) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut add = |site: &str, reason: Reason, severity, text: &str, help: &str| {
-        let finding = Diagnostic::new(reason, format!("site {site} {text}")).about(format!("Site {site}"));
+        let finding = Finding::new(reason, format!("site {site} {text}")).about(format!("Site {site}"));
         let is_outage = matches!(reason, Reason::SiteSilent | Reason::SiteTokenRejected | Reason::SiteReportMissing);
         let cause = is_outage.then(|| Cause::Site(site.into()));
-        findings.push(Diagnostic { cause, ..finding.with_severity(severity).help(help) });
+        findings.push(Finding { cause, ..finding.with_severity(severity).help(help) });
     };
     let own = roster.name();
     let coordinator = roster.coordinator();

@@ -12,7 +12,7 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use mcdns_engine::{Engine, Update};
 use mcdns_model::{
     Observation, Resource, ResourceKind, Timestamp,
-    check::Diagnostic,
+    check::Finding,
     collections::SortedMap,
     holders::NameHolders,
     report::SiteReport,
@@ -395,7 +395,7 @@ impl Sites {
     }
 
     /// All findings about sites.
-    pub fn findings(&self, system_namespace: &str) -> Vec<Diagnostic> {
+    pub fn findings(&self, system_namespace: &str) -> Vec<Finding> {
         let roster = &self.roster;
         let mut all = [
             findings::about_links(roster),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use mcdns_engine::Engine;
 use mcdns_model::{
     RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     site::{ActiveTiers, Contact, ServedTiers, SiteName},
 };
@@ -45,7 +45,7 @@ impl Differences {
         own: &ServedTiers,
         now: Duration,
         delay: Duration,
-    ) -> Vec<Diagnostic> {
+    ) -> Vec<Finding> {
         let mut before = std::mem::take(&mut self.0);
         let mut findings = Vec::new();
         for (site, peer) in roster.servers().filter(|(_, peer)| peer.contact == Contact::Heard) {
@@ -75,7 +75,7 @@ fn differing(
     keys.map(|key| (key.clone(), before.get(key).copied().unwrap_or(now))).collect()
 }
 
-fn finding(engine: &Engine, site: &str, theirs: &ServedTiers, is_due: impl Fn(&String) -> bool) -> Option<Diagnostic> {
+fn finding(engine: &Engine, site: &str, theirs: &ServedTiers, is_due: impl Fn(&String) -> bool) -> Option<Finding> {
     let inspector = engine.inspect();
     let due = inspector.active_tiers().filter(|(view, record, _)| is_due(&key(view, record)));
     // Skip records whose pin the sites disagree about. They have their own finding, and the hint about a firewall would
@@ -89,7 +89,7 @@ fn finding(engine: &Engine, site: &str, theirs: &ServedTiers, is_due: impl Fn(&S
     let name = inspector.claimed_names(record).first().map_or_else(|| "NAME".to_owned(), ToString::to_string);
     let help = format!("compare `mcdns explain '{name}'` at both sites; a firewall may block the health checks of one");
     Some(
-        Diagnostic::new(Reason::SiteTiersDiffer, message)
+        Finding::new(Reason::SiteTiersDiffer, message)
             .about(format!("Site {site}"))
             .with_severity(Severity::Warning)
             .help(help),

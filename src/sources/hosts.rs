@@ -22,7 +22,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     HostAddressesFact, Object, ObjectKey, Observation, Origin, Resource, ResourceKind,
-    check::{Diagnostic, LimitedFindings, Reason, shorten},
+    check::{Finding, LimitedFindings, Reason, shorten},
     collections::{SortedMap, StableSort as _},
     text::decode,
 };
@@ -43,13 +43,13 @@ const POLL: Duration = Duration::from_secs(1);
 pub(crate) type Addresses = BTreeMap<String, (BTreeSet<IpAddr>, u32)>;
 
 /// Parses the text of a hosts file; `file` is its path for findings.
-pub(crate) fn parse_entries(text: &str, file: &Arc<str>) -> (Addresses, Vec<Diagnostic>) {
+pub(crate) fn parse_entries(text: &str, file: &Arc<str>) -> (Addresses, Vec<Finding>) {
     let (mut names, mut findings) = (Addresses::new(), LimitedFindings::default());
     for (line, number) in text.lines().zip(1_u32..) {
         let line = line.split('#').next().unwrap_or_default();
         let mut report = |message: String, column: usize, help: &str| {
             let column = u32::try_from(column + 1).unwrap_or(0);
-            findings.push(Diagnostic::new(Reason::InvalidHostsEntry, message).at(file, number, column).help(help));
+            findings.push(Finding::new(Reason::InvalidHostsEntry, message).at(file, number, column).help(help));
         };
         let column_of = |field: &str| field.as_ptr() as usize - line.as_ptr() as usize;
         let mut fields = line.split_ascii_whitespace();
@@ -86,9 +86,9 @@ pub struct HostsFile {
     path: PathBuf,
     display_path: Arc<str>,
     objects: SortedMap<ObjectKey, Arc<Object>>,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
     /// The current read error.
-    unreadable: Option<Diagnostic>,
+    unreadable: Option<Finding>,
     scanned: bool,
 }
 
@@ -156,7 +156,7 @@ impl HostsFile {
     /// Records a read error. Returns whether it differs from the previous error.
     fn set_unreadable(&mut self, error: &io::Error) -> bool {
         let finding =
-            Diagnostic::new(Reason::HostsFileUnreadable, format!("{}; the last known state stays", reason(error)))
+            Finding::new(Reason::HostsFileUnreadable, format!("{}; the last known state stays", reason(error)))
                 .at(&self.display_path, 0, 0)
                 .help("restore the file; an empty one means that no name has addresses");
         self.unreadable.replace(finding.clone()) != Some(finding)

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   directory ── files of Kubernetes objects ──┐
-//!   hosts ────── a hosts(5) file ──────────────┼──► Observation, Diagnostic ──► runtime
+//!   hosts ────── a hosts(5) file ──────────────┼──► Observation, Finding ──► runtime
 //!   resolver ─── the system's resolvers ───────┤
 //!   webhook ──── records of external-dns ──────┘    (stored first)
 //!   skydns ───── keys in etcd ─────────────────► zones that are answered from them

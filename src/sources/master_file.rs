@@ -18,7 +18,7 @@ use std::{
 use mcdns_answer::{AuthoritativeZone, assembly};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Finding, FindingCode, Reason, Severity},
+    check::{Finding, FindingCode, Reason, Severity},
     collections::SortedMap,
 };
 use mcdns_runtime::{Note, OpenState, sleep_until};
@@ -46,17 +46,17 @@ pub struct Reading {
     pub(crate) expiry: Option<SystemTime>,
     /// A problem with the zone's DNSSEC signatures that is caused by the clock or the settings. It is not an error in
     /// the file, so it is not among the [`Errors`].
-    signatures: Option<Diagnostic>,
+    signatures: Option<Finding>,
 }
 
 /// Converts a finding about a master file to a diagnostic, which adds a machine-readable `Reason`.
-fn diagnose(finding: &Finding) -> Diagnostic {
+fn diagnose(finding: &Finding) -> Finding {
     let reason = match finding.code {
         FindingCode::Unreadable => Reason::MasterFileUnreadable,
         FindingCode::ZoneSigned => Reason::PartlySigned,
         code => code.into(),
     };
-    Diagnostic { reason, ..finding.clone().into() }
+    Finding { reason, ..finding.clone() }
 }
 
 impl Reading {
@@ -65,15 +65,15 @@ impl Reading {
     }
 
     /// Returns the findings with their reasons.
-    pub fn diagnostics(&self) -> Vec<Diagnostic> {
-        let mut all: Vec<Diagnostic> = self.findings.iter().map(diagnose).collect();
+    pub fn diagnostics(&self) -> Vec<Finding> {
+        let mut all: Vec<Finding> = self.findings.iter().map(diagnose).collect();
         self.add_targets(&mut all);
         all.extend(self.signatures.clone());
         all
     }
 
     /// Adds the target's name to each finding about the target of a record, because a workload may have that name.
-    fn add_targets(&self, findings: &mut [Diagnostic]) {
+    fn add_targets(&self, findings: &mut [Finding]) {
         let about_targets = findings.iter_mut().filter(|finding| finding.code == FindingCode::ZoneTarget);
         let mut by_place: SortedMap<_, _> = about_targets.filter_map(|one| Some((one.place.clone()?, one))).collect();
         if by_place.is_empty() {

@@ -13,7 +13,7 @@ use etcd_client::{DeleteOptions, GetOptions};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_etcd::Etcd;
-use mcdns_plan::{Change, GuardOptions, ManagerId, PlanOptions, WantedName};
+use mcdns_plan::{Change, GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{
     Batch, Outcome, PublishError, PublishedZone, Publisher, ReadName, RoutedName, Timing, WantedSource, ZoneHandle,
     ZoneReport, start,

@@ -10,7 +10,7 @@ use std::{
 use battery::{Wishes, wish};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
-use mcdns_plan::{GuardOptions, PlanOptions, WantedName};
+use mcdns_plan::{GuardOptions, PlanOptions};
 use mcdns_publish::{PublishedZone, RoutedName, Timing, WantedSource, ZoneHandle, start};
 use rstest::rstest;
 use support::{

@@ -16,7 +16,7 @@ use mcdns_model::{
     report::{ListId, Substitution},
     steering::Target,
 };
-use mcdns_plan::{GuardOptions, Plan, PlanOptions, Urgency, WantedName, to_text, urgencies};
+use mcdns_plan::{GuardOptions, Plan, PlanOptions, Urgency, to_text, urgencies};
 use mcdns_publish::{EngineSource, PublishedZone, RoutedName, Scope, Timing, WantedSource};
 use rstest::rstest;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use std::{
 use battery::{Wishes, stored_form};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
-use mcdns_plan::{Change, Group, GuardOptions, PlanOptions, WantedName};
+use mcdns_plan::{Change, Group, GuardOptions, PlanOptions};
 use mcdns_publish::{
     Batch, Leadership, Outcome, PublishError, PublishedZone, RoutedName, Scope, WantedSource, ZoneReport,
 };

@@ -12,7 +12,6 @@ use mcdns_model::{
     steering::Target,
     traffic::{ExternalTarget, Policy},
 };
-use mcdns_plan::WantedName;
 use mcdns_publish::{EngineSource, RoutedName, WantedSource};
 use support::route53::{Action, Fault};
 

@@ -10,7 +10,7 @@ use mcdns_model::{
     traffic::{Affinity, CheckPolicy, Drain, DrainPhase, Policy, Protocol, Weights},
 };
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{Destination, Leadership, Limitation, PublishedZone, Publishing, Scope, Timing};
+use mcdns_publish::{Destination, Leadership, Limitation, PublishedZone, Scope, Timing};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Action, Fault, Query, RecordSet};

@@ -7,7 +7,7 @@ use battery::TestSite;
 use mcdns_engine::EmptyLevels;
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{Destination, Leadership, Publishing, Scope, Timing};
+use mcdns_publish::{Destination, Leadership, Scope, Timing};
 use rstest::rstest;
 use serde_json::json;
 use support::route53::Fault;

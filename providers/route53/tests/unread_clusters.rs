@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{Timestamp, steering::Target};
-use mcdns_plan::WantedName;
 use mcdns_publish::{RoutedName, Scope, WantedSource};
 use rstest::rstest;
 

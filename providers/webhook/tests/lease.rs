@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, net::IpAddr};
 use battery::{TestSite, Wishes};
 use mcdns_dns::OwnerName;
 use mcdns_model::steering::{ClusterTarget, Target};
-use mcdns_plan::{ManagerId, WantedName};
+use mcdns_plan::ManagerId;
 use mcdns_publish::{RoutedName, WantedSource};
 use serde_json::json;
 

@@ -24,7 +24,7 @@ async fn publish(provider: &FakeProvider, types: &[&str], lines: &[&str]) -> Vec
     assert_eq!(zone.converge(&records, Scope::Zone, Timestamp(0)).await.error, None);
     let plan = zone.preview(&records, Timestamp(0)).await.expect("a plan");
     assert_eq!(plan.changes, []);
-    let notices = zone.notices().into_iter().map(|notice| notice.finding.message);
+    let notices = zone.notices().into_iter().map(|notice| notice.message);
     plan.skipped.iter().map(|one| one.why.to_string()).chain(notices).collect()
 }
 

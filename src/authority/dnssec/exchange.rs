@@ -23,7 +23,7 @@ use mcdns_control::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::SortedMap,
     site::SiteName,
 };
@@ -90,10 +90,10 @@ impl Exchange {
         Peers { view, offers, sent: lock(&self.sent).clone() }
     }
 
-    pub(super) fn findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn findings(&self) -> Vec<Finding> {
         let help = "run `mcdns link CONTEXT...` again, which grants the rights, and use the same release at all sites";
         let problems = lock(&self.problems);
-        problems.values().map(|message| Diagnostic::new(Reason::KeysUnshared, message.clone()).help(help)).collect()
+        problems.values().map(|message| Finding::new(Reason::KeysUnshared, message.clone()).help(help)).collect()
     }
 
     /// Runs until the runtime stops. A server that does not answer delays no other.

@@ -25,7 +25,7 @@ use futures::FutureExt as _;
 use mcdns_config::DnssecSettings;
 use mcdns_control::sites::Servers;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     site::records::{KeyHistory, KeyState},
 };
 use mcdns_runtime::{Change, Setup, SourceEvent, SourceStatus, changed};
@@ -58,7 +58,7 @@ pub struct SignedZone {
     /// This field and the next two have the values that were last reported to the runtime.
     key_state: Mutex<Option<KeyState>>,
     history: Mutex<Option<KeyHistory>>,
-    site_findings: Mutex<Vec<Diagnostic>>,
+    site_findings: Mutex<Vec<Finding>>,
     /// Since the start, the keys have been compared with what the other servers report about theirs, and with the
     /// copies of this site's keys that they store.
     is_compared: AtomicBool,
@@ -325,12 +325,12 @@ impl SignedZone {
         status
     }
 
-    fn site_findings(&self) -> Vec<Diagnostic> {
+    fn site_findings(&self) -> Vec<Finding> {
         let mut findings = self.exchange.findings();
         if self.keeper.in_use().is_some_and(|keys| keys.rollover.is_none() && !keys.additional.is_empty()) {
             let message = format!("{}: linked sites had different keys, so all of them sign", self.store());
             let help = format!("replace them with one: `mcdns dnssec rollover {}`", self.store().apex);
-            findings.push(Diagnostic::new(Reason::KeysUnited, message).with_severity(Severity::Warning).help(help));
+            findings.push(Finding::new(Reason::KeysUnited, message).with_severity(Severity::Warning).help(help));
         }
         findings
     }

@@ -12,7 +12,7 @@ use mcdns_config::Settings;
 use mcdns_control::named::NamedObject;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
 };
 use mcdns_runtime::{Gap, RuntimeHandle, Setup, SourceEvent, SourceId, SourceStatus, State};
@@ -115,7 +115,7 @@ impl OmittedSigning {
         runtime.store().load().zones().filter_map(|zone| with_marker(zone.apex())).collect()
     }
 
-    fn finding(&self, apex: &OwnerName) -> Diagnostic {
+    fn finding(&self, apex: &OwnerName) -> Finding {
         let message = format!(
             "this site has signed {apex} (ConfigMap {}), but serve.zones now omits its dnssec; unsigned answers fail \
              validation while the parent has a DS record",
@@ -123,10 +123,10 @@ impl OmittedSigning {
         );
         let help = "restore the settings, such as the values file of `helm upgrade`; to stop signing, remove the DS \
                     record, set dnssec: {enabled: false} and restart";
-        Diagnostic::new(Reason::SigningOmitted, message).with_severity(Severity::Error).help(help)
+        Finding::new(Reason::SigningOmitted, message).with_severity(Severity::Error).help(help)
     }
 }
 
-fn status(gap: Option<Gap>, findings: Vec<Diagnostic>) -> SourceStatus {
+fn status(gap: Option<Gap>, findings: Vec<Finding>) -> SourceStatus {
     SourceStatus { gaps: Vec::from_iter(gap), ..SourceStatus::with_findings(findings) }
 }

@@ -8,7 +8,7 @@ use hickory_proto::op::ResponseCode;
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_engine::DynamicRecords;
 use mcdns_model::{
-    check::{Diagnostic, Reason, shorten},
+    check::{Finding, Reason, shorten},
     site::records::{Content, EntryId},
 };
 use mcdns_sites::records::{Document, Ledger, OwnLink};
@@ -64,7 +64,7 @@ impl DynamicZone {
     }
 
     /// The finding about the records that are kept but not served because they may come from an old backup, if any.
-    pub(super) fn set_aside_finding(&self) -> Option<Diagnostic> {
+    pub(super) fn set_aside_finding(&self) -> Option<Finding> {
         let first = shorten(lock(&self.first_set_aside).as_deref()?);
         let message = format!(
             "{}: {VERSIONS_KEY} was missing, so records that no other server has may come from an old backup; they are \
@@ -72,7 +72,7 @@ impl DynamicZone {
             self.store
         );
         let help = format!("move the lines that you want to records.v1.zone, and delete the key {SET_ASIDE_KEY}");
-        Some(Diagnostic::new(Reason::RecordsSetAside, message).help(help))
+        Some(Finding::new(Reason::RecordsSetAside, message).help(help))
     }
 }
 

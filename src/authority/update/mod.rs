@@ -27,7 +27,7 @@ use futures::{
 use hickory_proto::op::ResponseCode;
 use mcdns_config::Grant;
 use mcdns_engine::{DynamicRecords, HoldSummary};
-use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_model::check::{Finding, Reason};
 use mcdns_runtime::{Change, Gap, InitialSync, Input, Setup, SourceEvent, SourceStatus, changed};
 use mcdns_serve::UpdateRequest;
 use mcdns_sites::{
@@ -257,7 +257,7 @@ impl DynamicZone {
         }
         let mut status = self.store.status("its dynamic records are unknown, so unknown names and updates fail");
         status.findings.extend(self.damaged_copy.iter().map(|error| {
-            Diagnostic::new(Reason::ZoneStoreDamaged, format!("{}: {error}", self.store.copy_path()))
+            Finding::new(Reason::ZoneStoreDamaged, format!("{}: {error}", self.store.copy_path()))
                 .help(format!("mcdns writes this copy again once it has read {}", self.store))
         }));
         let awaits_host = self.store.has_host() && self.store.hold().is_none();

@@ -8,7 +8,7 @@ use mcdns_answer::clients::GeoTable;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope, bounded,
-    check::{Diagnostic, FindingCode, OneLine, Reason, Severity, delegation::ZoneSays},
+    check::{Finding, FindingCode, OneLine, Reason, Severity, delegation::ZoneSays},
 };
 use mcdns_sources::{
     master_file,
@@ -71,13 +71,13 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
         {
             delegated = query(installed)?;
         }
-        findings.extend(delegated.into_iter().map(Diagnostic::from));
+        findings.extend(delegated.into_iter());
     }
     accept(&mut findings, settings);
     // Several directories share the settings, and with them their findings.
     let mut seen = HashSet::new();
     findings.retain(|finding| seen.insert(finding.clone()));
-    let outcome = Outcome::of(findings.iter().map(|one| &one.finding));
+    let outcome = Outcome::of(findings.iter());
     match arguments.output.notation() {
         Some(notation) => output.print_data(notation, &findings)?,
         None => print(output, &findings, apex, all_published)?,
@@ -86,17 +86,17 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
 }
 
 /// Lowers the warnings that `findings.accept` lists, as a server does.
-fn accept(findings: &mut [Diagnostic], settings: &Settings) {
+fn accept(findings: &mut [Finding], settings: &Settings) {
     for diagnostic in findings {
         if settings.accepted_warnings().iter().any(|entry| entry.matches(diagnostic)) {
-            diagnostic.finding.severity = Severity::Info;
+            diagnostic.severity = Severity::Info;
         }
     }
 }
 
 /// The result for one path.
 struct PathResult {
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
     /// The name servers and glue of the zone whose delegation is checked, if the path has that zone.
     zone: Option<ZoneSays>,
     /// Whether the absence of findings proves that every desired name is published.
@@ -104,7 +104,7 @@ struct PathResult {
 }
 
 impl PathResult {
-    fn partial(findings: Vec<impl Into<Diagnostic>>, zone: Option<ZoneSays>) -> Self {
+    fn partial(findings: Vec<Finding>, zone: Option<ZoneSays>) -> Self {
         Self { findings: findings.into_iter().map(Into::into).collect(), zone, covers_everything: false }
     }
 }
@@ -253,7 +253,7 @@ fn check_valid_settings(
         Ok(checked) => PathResult { findings: [findings, checked.findings].concat(), ..checked },
         Err(error) => {
             findings.extend(engine_options(settings).1);
-            let finding = Diagnostic::new(FindingCode::RefusedSetting, format!("{error:#}"));
+            let finding = Finding::new(FindingCode::RefusedSetting, format!("{error:#}"));
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
             PathResult::partial(findings, None)
         }
@@ -261,20 +261,19 @@ fn check_valid_settings(
 }
 
 /// Validates a file with objects of the host cluster, such as TrafficPolicies. Returns `None` if it has none.
-fn check_host_objects(path: &Path) -> Option<Vec<Diagnostic>> {
+fn check_host_objects(path: &Path) -> Option<Vec<Finding>> {
     let text = File::open(path).and_then(|file| bounded::text(file, MAX_OBJECT_FILE)).ok()?;
     let is_json = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
     let format = if is_json { Format::Json } else { Format::Yaml };
     let file = path.display().to_string().into();
     let context = objects::Context { file: &file, scope: &Scope::Host, selector: &objects::managed_selector() };
     let (valid, findings) = read_objects(text.as_bytes(), format, &context).ok()?;
-    let is_about_host_object =
-        |finding: &Diagnostic| finding.subject.is_some() && finding.reason != Reason::WrongFolder;
+    let is_about_host_object = |finding: &Finding| finding.subject.is_some() && finding.reason != Reason::WrongFolder;
     (!valid.is_empty() || findings.iter().any(is_about_host_object)).then_some(findings)
 }
 
 /// Prints the findings. They are this command's result, so they go to standard output.
-fn print(output: Output, findings: &[Diagnostic], delegation: Option<&OwnerName>, all_published: bool) -> Result<()> {
+fn print(output: Output, findings: &[Finding], delegation: Option<&OwnerName>, all_published: bool) -> Result<()> {
     let mut text = String::new();
     for finding in findings {
         text.push_str(&output.finding(finding));

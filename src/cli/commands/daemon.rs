@@ -100,7 +100,7 @@ pub(super) fn initial_findings(state: &State, settings: &Settings) -> Vec<Findin
     let of_sources =
         state.source_diagnostics().filter_map(|one| state.engine().inspect().with_known_target(one.clone()));
     let all = of_sources.chain(state.diagnostics_of(SourceId::ENGINE).iter().cloned());
-    let mut findings: Vec<Finding> = all.map(Finding::from).collect();
+    let mut findings: Vec<Finding> = all.collect();
     findings.stable_sort();
     findings.retain(|finding| !settings.warnings.contains(finding));
     findings.dedup();

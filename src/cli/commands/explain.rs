@@ -112,7 +112,7 @@ pub(super) fn explain(
 /// Locates clients as a server with these settings would. The database is read only if there is a client to locate.
 fn client_map(engine: &Engine, settings: &Settings, client: Option<IpAddr>, output: Output) -> ClientMap {
     let file = if client.is_some() { settings.clients.geoip_database.value.as_deref() } else { None };
-    let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[finding.finding])).ok());
+    let geoip = file.and_then(|file| read_geoip(file).map_err(|finding| output.findings(&[*finding])).ok());
     engine.facts().client_map(&settings.client_options(), geoip.map(Arc::new))
 }
 

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use mcdns_admin::ReportedFinding;
-use mcdns_model::check::{Diagnostic, Finding};
+use mcdns_model::check::Finding;
 
 use super::{Outcome, server_choice::ServerChoice};
 use crate::{args, output::Output, settings::Settings};
@@ -14,7 +14,7 @@ pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: 
     let query = [("severity", arguments.severity.clone()), ("namespace", arguments.namespace.clone())];
     let reported: Vec<ReportedFinding> = port.request_all("findings", &query)?;
     let shown = reported.iter().filter(|one| !one.repeated);
-    let findings: Vec<Finding> = shown.map(|one| Diagnostic::from(one.clone()).finding).collect();
+    let findings: Vec<Finding> = shown.map(|one| Finding::from(one.clone())).collect();
     match arguments.output.notation() {
         Some(notation) => output.print_data(notation, &reported)?,
         None if findings.is_empty() => {

@@ -23,7 +23,7 @@ use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, Setup, Share
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
     Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
-    check::{Diagnostic, Finding, FindingCode, OneLine, Reason, Severity},
+    check::{Finding, FindingCode, OneLine, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
     discovery::DiscoveryOptions,
     report::SiteReport,
@@ -83,7 +83,7 @@ pub(super) fn directory_to_read<'a>(named: Option<&'a Path>, host: &Host, settin
 /// The objects that were read from a host cluster.
 struct HostObjects {
     observations: Vec<Observation>,
-    diagnostics: Vec<Diagnostic>,
+    diagnostics: Vec<Finding>,
     /// The KubeFedClusters as written.
     clusters: SortedMap<String, KubeFedCluster>,
     /// The status conditions of each record object, formatted like `RecordCondition`.
@@ -109,7 +109,7 @@ impl HostObjects {
     }
 
     /// Returns an engine with the objects and the report, and the findings about its options.
-    fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Diagnostic>) {
+    fn engine(&self, host: &Host, settings: &Settings) -> (Engine, Sites, Vec<Finding>) {
         let settings = self.installed.as_deref().unwrap_or(settings);
         let (options, mut findings) = options(host, settings);
         let (engine, sites) = self.engine_with(options, settings);
@@ -212,7 +212,7 @@ fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federa
     let resolved = load::resolve_once(&engine)?;
     engine.load(&resolved, Some(now()));
     if lacks_report(engine.facts(), settings) {
-        let note = Diagnostic::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ASK_REPLICA);
+        let note = Finding::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ASK_REPLICA);
         diagnostics.push(note.with_severity(Severity::Info));
     }
     // A host cluster may not have a federation yet.
@@ -292,7 +292,7 @@ pub(super) fn clusters(
     if lacks_report(engine.facts(), settings) {
         output.say(&format!("warning: discovered names are not counted: {UNREAD_MEMBERS}"));
     }
-    let findings: Vec<Finding> = diagnostics.into_iter().map(Finding::from).collect();
+    let findings: Vec<Finding> = diagnostics.into_iter().collect();
     output.findings(&findings);
     Ok((engine, clusters))
 }
@@ -323,7 +323,7 @@ fn name_server<'o>(observations: &'o [Observation], name: &OwnerName) -> Option<
 }
 
 /// The engine options from the settings, with the namespace of `--kubefed-namespace` if it is given.
-fn options(host: &Host, settings: &Settings) -> (Options, Vec<Diagnostic>) {
+fn options(host: &Host, settings: &Settings) -> (Options, Vec<Finding>) {
     let (options, findings) = engine_options(settings);
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     (Options { system_namespace: namespace.as_str().into(), ..options }, findings)
@@ -476,7 +476,7 @@ fn read_objects(objects: &[Value]) -> Result<HostObjects> {
         }
     }
     for diagnostic in &mut diagnostics {
-        diagnostic.finding.place = None;
+        diagnostic.place = None;
     }
     Ok(HostObjects {
         observations,
@@ -497,7 +497,7 @@ async fn list(
     client: &Client,
     path: &str,
     resource: &ResourceType,
-    notes: &mut Vec<Diagnostic>,
+    notes: &mut Vec<Finding>,
 ) -> Result<Option<Vec<Value>>> {
     let api_version = resource.api_versions[0];
     let kind = resource.kind_name();
@@ -510,7 +510,7 @@ async fn list(
             Err(kube::Error::Api(status)) if status.code == 403 && resource.is_traffic() => {
                 let message = format!("the host does not let you list {kind} objects, so any that exist are left out");
                 let note =
-                    Diagnostic::new(Reason::ResourceForbidden, message).help("bind a ClusterRole that may list them");
+                    Finding::new(Reason::ResourceForbidden, message).help("bind a ClusterRole that may list them");
                 notes.push(note.with_severity(Severity::Info));
                 return Ok(None);
             }

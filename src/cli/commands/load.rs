@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use mcdns_engine::Engine;
 use mcdns_model::{
     Observation,
-    check::{Diagnostic, Finding},
+    check::Finding,
     collections::{CollectBTree as _, StableSort as _},
 };
 use mcdns_sites::Sites;
@@ -30,17 +30,17 @@ pub(super) struct Federation {
     /// The findings, sorted.
     pub(super) findings: Vec<Finding>,
     /// The findings with their subjects.
-    pub(super) diagnostics: Vec<Diagnostic>,
+    pub(super) diagnostics: Vec<Finding>,
     /// The number of objects of each kind that mcdns does not use.
     pub(super) ignored: BTreeMap<String, u64>,
 }
 
 impl Federation {
     /// Sorts the diagnostics and removes duplicates.
-    pub(super) fn new(engine: Engine, mut diagnostics: Vec<Diagnostic>, ignored: BTreeMap<String, u64>) -> Self {
+    pub(super) fn new(engine: Engine, mut diagnostics: Vec<Finding>, ignored: BTreeMap<String, u64>) -> Self {
         diagnostics.stable_sort();
         diagnostics.dedup();
-        let findings = diagnostics.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
+        let findings = diagnostics.iter().map(|diagnostic| diagnostic.clone()).collect();
         Self { engine, sites: Sites::default(), findings, diagnostics, ignored }
     }
 }

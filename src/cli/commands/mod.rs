@@ -55,7 +55,7 @@ mod version;
 use std::{collections::BTreeMap, io, path::Path, process::ExitCode};
 
 use anyhow::Result;
-use mcdns_model::check::{Diagnostic, Finding, OneLine, Severity};
+use mcdns_model::check::{Finding, OneLine, Severity};
 use mcdns_runtime::faults;
 use mcdns_serve::LineFormat;
 use mcdns_sources::inputs::StaticRecords;
@@ -215,7 +215,7 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
 }
 
 /// The settings as options of the engine, with findings about the zones' master files, which are read here.
-fn engine_options(settings: &Settings) -> (mcdns_engine::Options, Vec<Diagnostic>) {
+fn engine_options(settings: &Settings) -> (mcdns_engine::Options, Vec<Finding>) {
     let (files, _) = StaticRecords::launch(settings, None);
     (files.options(), files.diagnostics())
 }

@@ -8,7 +8,7 @@ use anyhow::{Context, Error, Result, anyhow};
 use mcdns_admin::Access;
 use mcdns_answer::clients::GeoTable;
 use mcdns_model::{
-    check::{Diagnostic, Finding, FindingCode, Severity},
+    check::{Finding, FindingCode, Severity},
     collections::CollectBTree as _,
 };
 use mcdns_probe::Prober;
@@ -24,7 +24,7 @@ const STATE_DIR_HELP: &str = "set stateDir; if the server gets --state-dir, give
 
 /// The result of checking the settings.
 pub(super) struct Preflight {
-    pub(super) findings: Vec<Diagnostic>,
+    pub(super) findings: Vec<Finding>,
     /// The geolocation database, if the settings name a usable one.
     pub(super) geoip: Option<GeoTable>,
 }
@@ -44,7 +44,7 @@ pub(super) fn check(settings: &Settings) -> Preflight {
     findings.extend(Prober::check_files(settings).err().map(|error| error_finding(&error.into())));
     findings.extend(skydns(settings).err().map(|error| error_finding(&error).field("sources.skydns")));
 
-    let mut findings: Vec<Diagnostic> = findings.into_iter().map(Into::into).collect();
+    let mut findings: Vec<Finding> = findings.into_iter().map(Into::into).collect();
     let geoip =
         settings.clients.geoip_database.value.as_deref().map(read_geoip).transpose().unwrap_or_else(|finding| {
             findings.push(*finding);

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
 };
 use mcdns_runtime::{RuntimeHandle, SourceId, SourceStatus};
 use mcdns_sources::kubernetes::{Handle, Validity};
@@ -31,13 +31,13 @@ pub(super) async fn watch(members: Arc<Handle>, runtime: RuntimeHandle, namespac
 }
 
 /// A token is normally renewed after a tenth of its lifetime, so one with less than half left has missed its renewal.
-fn finding(cluster: &ClusterName, token: Validity, namespace: &str, now: jiff::Timestamp) -> Option<Diagnostic> {
+fn finding(cluster: &ClusterName, token: Validity, namespace: &str, now: jiff::Timestamp) -> Option<Finding> {
     let remaining = token.expires.as_second() - now.as_second();
     if remaining >= (token.lifetime / 2).min(EARLIEST_WARNING) {
         return None;
     }
     let message = format!("the token in its Secret was not renewed, and is valid only until {}", token.expires);
-    let finding = Diagnostic::new(Reason::TokenRenewalFailed, message)
+    let finding = Finding::new(Reason::TokenRenewalFailed, message)
         .with_severity(Severity::Warning)
         .with_subject(ObjectKey::host(ResourceKind::Cluster, namespace, cluster))
         .help(format!("restore access to the member, or run `mcdns join {cluster}` again"));

@@ -25,7 +25,7 @@ use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    check::Diagnostic,
+    check::Finding,
     collections::SortedSet,
     health::Verdict,
     site::{StatementKey, config},
@@ -92,7 +92,7 @@ pub struct Controller {
     /// Passes this replica's state to the task that shares holds with the other replicas.
     replica: watch::Sender<holds::Replica>,
     /// The role and the write problems last reported to the runtime.
-    reported: (Role, Vec<Diagnostic>),
+    reported: (Role, Vec<Finding>),
     /// The last [`Input::Follows`].
     follows: Option<bool>,
 }
@@ -268,21 +268,18 @@ impl Controller {
     }
 
     /// One diagnostic for each reason why something is not written.
-    fn problems(&self) -> Vec<Diagnostic> {
+    fn problems(&self) -> Vec<Finding> {
         let Some(writing) = self.writing.as_ref().filter(|_| !self.gate.blocks_all_writes() && !self.host_lost) else {
             return Vec::new();
         };
         match &*self.leadership.borrow() {
             Leadership::Unknown(why) => {
-                vec![Diagnostic::stale(format!("nothing is written without the leader lease: {why}"))]
+                vec![Finding::stale(format!("nothing is written without the leader lease: {why}"))]
             }
             Leadership::Holder { .. } => {
                 let report = writing.writer.report();
                 let problems = &report.borrow().problems;
-                problems
-                    .iter()
-                    .map(|(kind, why)| Diagnostic::stale(format!("{kind} cannot be written: {why}")))
-                    .collect()
+                problems.iter().map(|(kind, why)| Finding::stale(format!("{kind} cannot be written: {why}"))).collect()
             }
             Leadership::Follower { .. } => Vec::new(),
         }

@@ -10,7 +10,7 @@ use mcdns_engine::ServedView;
 use mcdns_model::{
     NamespacedName, RecordId, ResourceKind, Scope,
     check::{
-        Diagnostic,
+        Finding,
         checklist::{HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict},
     },
     collections::CollectBTree as _,
@@ -86,7 +86,7 @@ impl DesiredRecords {
         }
         for finding in state.diagnostics_of(self.source) {
             if let Some(name) = finding.refused_domain() {
-                refuse_domain(domains.entry(name).or_default(), &finding.reason(), &finding.summary());
+                refuse_domain(domains.entry(name).or_default(), &finding.condition_reason(), &finding.summary());
             }
         }
         for key in superseded::keys(state).filter(|key| key.kind == ResourceKind::Domain) {
@@ -115,7 +115,7 @@ impl DesiredRecords {
             return objects.map(|objects| RecordObjects { endpoints: Vec::new(), ..objects });
         }
         match state.diagnostics_of(self.source).iter().find(|finding| finding.refused_record().as_ref() == Some(key)) {
-            Some(refusal) => Some(with_refusal(objects, key, &refusal.reason(), &refusal.summary())),
+            Some(refusal) => Some(with_refusal(objects, key, &refusal.condition_reason(), &refusal.summary())),
             None => objects,
         }
     }
@@ -146,7 +146,7 @@ impl DesiredState for DesiredRecords {
 
     fn record_ids(&self) -> Vec<RecordId> {
         let keys = self.read_state(|this, state| {
-            let refused = state.diagnostics_of(this.source).iter().filter_map(Diagnostic::refused_record);
+            let refused = state.diagnostics_of(this.source).iter().filter_map(Finding::refused_record);
             refused.chain(state.engine().inspect().record_ids().cloned()).collect_btree::<BTreeSet<_>>()
         });
         keys.into_iter().flatten().collect()

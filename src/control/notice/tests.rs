@@ -8,16 +8,16 @@ use super::*;
 const HOST: SourceId = SourceId("kubernetes");
 
 /// The Event of a listed problem. Objects named `remote` come from a linked site.
-fn event_of(source: SourceId, diagnostic: Diagnostic) -> Option<Notice> {
+fn event_of(source: SourceId, diagnostic: Finding) -> Option<Notice> {
     let problem = Problem { check: Topic::Names, ..Problem::new(source, diagnostic) };
     let lease = Regarding::lease("fed", "mcdns");
     let context = EventContext { host_source: HOST, lease: &lease, is_remote: &|key| &*key.name == "remote" };
     Notice::from_problem(&problem, &context)
 }
 
-fn about_policy(reason: Reason, name: &str) -> Diagnostic {
+fn about_policy(reason: Reason, name: &str) -> Finding {
     let policy = ObjectKey::host(ResourceKind::TrafficPolicy, "shop", name);
-    Diagnostic::new(reason, "message").with_severity(Severity::Warning).with_subject(policy)
+    Finding::new(reason, "message").with_severity(Severity::Warning).with_subject(policy)
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_problem_that_a_transition_reports_gets_no_second_event() {
         (Reason::TrafficControl, ResourceKind::Cluster),
         (Reason::DrainBlocked, ResourceKind::Drain),
     ] {
-        let diagnostic = Diagnostic::new(reason, "").with_subject(ObjectKey::host(kind, "fed", "c1"));
+        let diagnostic = Finding::new(reason, "").with_subject(ObjectKey::host(kind, "fed", "c1"));
         assert_eq!(event_of(SourceId::ENGINE, diagnostic), None, "{reason:?}");
     }
 }
@@ -82,7 +82,7 @@ fn a_failed_write_is_a_warning_with_its_released_reason() {
         (Reason::OrphanKept, "OrphanKept"),
         (Reason::EndpointNameTaken, "NameTaken"),
     ] {
-        let notice = Notice::attached_to(Regarding::lease("fed", "mcdns"), &Diagnostic::new(reason, ""));
+        let notice = Notice::attached_to(Regarding::lease("fed", "mcdns"), &Finding::new(reason, ""));
         assert_eq!(notice.reason, expected);
         assert!(notice.is_warning, "{reason:?}");
     }
@@ -91,10 +91,8 @@ fn a_failed_write_is_a_warning_with_its_released_reason() {
 #[test]
 fn events_are_about_objects_of_the_host() {
     let about = |subject: ObjectRef, code| {
-        let notice = Notice::from_diagnostic(
-            &Diagnostic::new(code, "").with_subject(subject),
-            &Regarding::lease("fed", "mcdns"),
-        )?;
+        let notice =
+            Notice::from_diagnostic(&Finding::new(code, "").with_subject(subject), &Regarding::lease("fed", "mcdns"))?;
         Some(format!("{} {} {}", notice.regarding.kind, notice.regarding.name, notice.reason))
     };
     let cluster = ObjectKey::host(ResourceKind::Cluster, "fed", "c1");
@@ -132,7 +130,7 @@ fn a_record_gets_an_event_only_if_its_team_has_to_act() {
         (Reason::NameOwnedElsewhere, Severity::Warning, None, Some("NotPublished")),
     ] {
         let record = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "web");
-        let diagnostic = Diagnostic::new(reason, "").with_severity(severity).with_subject(record);
+        let diagnostic = Finding::new(reason, "").with_severity(severity).with_subject(record);
         let problem = Problem { check: Topic::Names, parent, ..Problem::new(SourceId::ENGINE, diagnostic) };
         assert_eq!(needs_event(&problem).then(|| event_reason(&problem)).as_deref(), expected, "{problem:?}");
     }
@@ -141,12 +139,12 @@ fn a_record_gets_an_event_only_if_its_team_has_to_act() {
 #[test]
 fn problems_of_the_whole_host_are_reported_on_the_lease() {
     let lease = Regarding::lease("fed", "mcdns");
-    let finding = Diagnostic::new(FindingCode::Unreadable, "forbidden").help("grant access");
+    let finding = Finding::new(FindingCode::Unreadable, "forbidden").help("grant access");
     assert_eq!(Notice::from_diagnostic(&finding, &lease), None);
     let notice = Notice::from_diagnostic(&finding.with_subject(ObjectRef::HostResource("Secret".into())), &lease)
         .expect("Event");
     assert_eq!((&notice.regarding, &*notice.about), (&lease, "Secret"));
     assert_eq!(notice.note, "Secret: forbidden; grant access");
-    let held = Notice::from_diagnostic(&Diagnostic::new(FindingCode::Held, ""), &lease).expect("Event");
+    let held = Notice::from_diagnostic(&Finding::new(FindingCode::Held, ""), &lease).expect("Event");
     assert_eq!(held.regarding, lease);
 }

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use kube::Client;
 use mcdns_api::site::{Role, SiteSpec, SiteStatus};
 use mcdns_model::{
-    check::{Cause, Diagnostic, Reason, Severity},
+    check::{Cause, Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
     site::SiteName,
 };
@@ -80,7 +80,7 @@ pub async fn keep_linked(
         deliveries = reconcile(deliveries, &current, &context);
         let by_name: SortedMap<_, _> = deliveries.iter().map(|(key, (one, _))| (key.0.clone(), one.clone())).collect();
         let warning = |message: String| {
-            Diagnostic::new(Reason::SiteUnreachable, message)
+            Finding::new(Reason::SiteUnreachable, message)
                 .with_severity(Severity::Warning)
                 .help("check the site's API server; `mcdns link CONTEXT...` restores the token and the permissions")
         };

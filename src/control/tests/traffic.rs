@@ -19,7 +19,7 @@ use mcdns_engine::{Engine, Options, Setup};
 use mcdns_model::{
     ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
     RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
-    check::{Diagnostic, Finding, FindingCode},
+    check::{Finding, FindingCode},
     traffic::{Drain, DrainPhase, Policy},
     view::View,
 };
@@ -36,7 +36,7 @@ const QUIET: Duration = Duration::from_mins(2);
 
 struct LeaderState {
     engine: Engine,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
     limitations: Vec<String>,
     now: Timestamp,
 }
@@ -196,7 +196,7 @@ impl Host {
 
     fn refuse(&self, key: &ObjectKey, field: &str) {
         let finding = Finding { field: Some(field.to_owned()), ..Finding::new(FindingCode::WrongObject, "is invalid") };
-        self.state().findings.push(Diagnostic { subject: Some(key.clone().into()), ..finding.into() });
+        self.state().findings.push(Finding { subject: Some(key.clone().into()), ..finding });
         self.touch();
     }
 

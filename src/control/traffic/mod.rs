@@ -16,7 +16,7 @@ use mcdns_api::{Condition, policy::LastValid};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
-    check::Diagnostic,
+    check::Finding,
     collections::SortedSet,
     traffic::{DrainStatus, PolicyStatus},
 };
@@ -68,7 +68,7 @@ impl TrafficObject {
     }
 
     /// If the finding reports an invalid TrafficPolicy or Drain in the host, returns that object.
-    pub(crate) fn refused_by(finding: &Diagnostic) -> Option<Self> {
+    pub(crate) fn refused_by(finding: &Finding) -> Option<Self> {
         // A finding with a `place` (a file position) concerns a file, not an object in the host.
         Self::of(finding.refused_key().filter(|_| finding.place.is_none())?)
     }
@@ -92,7 +92,7 @@ impl TrafficObject {
     pub fn desired_status(
         &self,
         engine: &Engine,
-        findings: &[Diagnostic],
+        findings: &[Finding],
         limitations: impl FnOnce(&NamespacedName) -> Vec<String>,
         now: Timestamp,
     ) -> Option<TrafficStatus> {
@@ -107,7 +107,7 @@ impl TrafficObject {
         let refusals: Vec<_> = findings.iter().filter(|one| Self::refused_by(one).as_ref() == Some(self)).collect();
         let refusal = refusals.first().map(|first| {
             let messages: Vec<String> = refusals.iter().map(|finding| finding.summary()).collect();
-            unmet("Accepted", &first.reason(), &messages.join("; "))
+            unmet("Accepted", &first.condition_reason(), &messages.join("; "))
         });
         (report.is_some() || refusal.is_some()).then_some(TrafficStatus { report, refusal })
     }
@@ -295,7 +295,7 @@ pub(crate) fn spec_of(resource: &Resource) -> Option<Value> {
 
 /// Returns the findings that may report an invalid spec: those of the `source` that watches the host, and those about
 /// refused edits.
-pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnostic]> {
+pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Finding]> {
     let mut findings = Cow::Borrowed(state.diagnostics_of(source));
     for refusal in state.sites().edits.findings() {
         findings.to_mut().push(refusal.clone());
@@ -304,7 +304,7 @@ pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Diagnos
 }
 
 /// Returns every TrafficPolicy and Drain, refused ones included. `findings` are the [`host_findings`].
-pub fn objects(engine: &Engine, findings: &[Diagnostic]) -> Vec<(TrafficObject, Urgency)> {
+pub fn objects(engine: &Engine, findings: &[Finding]) -> Vec<(TrafficObject, Urgency)> {
     let mut objects: SortedSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
     objects.extend(engine.traffic().policy_names().cloned().map(TrafficObject::Policy));
     objects.extend(engine.traffic().drain_names().map(|name| TrafficObject::drain(engine, name)));

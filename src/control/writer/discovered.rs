@@ -11,7 +11,7 @@ use std::time::Duration;
 use mcdns_api::{DnsEndpoint, Metadata, Standing, StandingKey, StandingKind};
 use mcdns_model::{
     RecordId,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     site::config::REMOTE_RECORD_LABEL,
 };
 
@@ -62,7 +62,7 @@ pub(super) async fn reconcile(shared: &Shared, name: &str) -> JobResult {
     if desired == DiscoveredEndpoints::TooLarge {
         shared.state().discovered.insert(name.to_owned());
         let message = format!("DNSEndpoint {name} is not written, because it has too many targets for one object");
-        shared.warn(shared.lease(), &Diagnostic::new(Reason::WriteRefused, message).help("split the workload's hosts"));
+        shared.warn(shared.lease(), &Finding::new(Reason::WriteRefused, message).help("split the workload's hosts"));
         return JobResult::Done(Duration::ZERO);
     }
     let mut amended = None;

@@ -12,7 +12,7 @@ use mcdns_api::{Standing, StandingKey, StandingKind, standing::PUBLISHED_ANNOTAT
 use mcdns_dns::Serial;
 use mcdns_model::{
     NamespacedName,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -107,7 +107,7 @@ async fn without_status(shared: &Shared, domain: &NamespacedName) -> JobResult {
     if !was_known {
         tracing::warn!("conditions of Domains are not written: their CRD has no status subresource");
         let message = "the CRD of Domains has no status subresource, so their conditions are not written";
-        let diagnostic = Diagnostic::new(Reason::KindMissing, message).help(INSTALL_CRDS);
+        let diagnostic = Finding::new(Reason::KindMissing, message).help(INSTALL_CRDS);
         shared.warn(shared.lease(), &diagnostic.with_watched("domain_status"));
     }
     JobResult::Done(Duration::ZERO)

@@ -13,7 +13,7 @@ use std::{
 use mcdns_api::{Condition, Standing, StandingKey, StandingKind, standing};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
-    check::{Diagnostic, Reason, causes},
+    check::{Finding, Reason, causes},
     health::Verdict,
 };
 use serde_json::Value;
@@ -319,7 +319,7 @@ impl Shared {
             let (fields, Resource { group, plural, .. }) = (new_fields.join(" and "), resource(kind));
             tracing::warn!(kind = label(kind), fields, "not written, because the CRD does not declare it");
             let message = format!("{fields} is not written, because the CRD {plural}.{group} does not declare it");
-            let diagnostic = Diagnostic::new(Reason::FieldUndeclared, message).help(INSTALL_CRDS);
+            let diagnostic = Finding::new(Reason::FieldUndeclared, message).help(INSTALL_CRDS);
             self.warn(self.lease(), &diagnostic.with_watched(format!("{plural} {fields}")));
         }
     }
@@ -369,12 +369,12 @@ impl Shared {
         tracing::warn!(kind, namespace = object.namespace, name = object.name, error = message, "not written");
         let Some(reason) = error.reason() else { return };
         let regarding = if error.blocked_namespace().is_some() { self.lease() } else { object };
-        let diagnostic = Diagnostic::new(reason, format!("{kind} cannot be written: {message}"));
+        let diagnostic = Finding::new(reason, format!("{kind} cannot be written: {message}"));
         self.warn(regarding, &diagnostic.with_watched(kind));
     }
 
     /// Sends the Event for a write that has failed or was not made.
-    pub(super) fn warn(&self, regarding: Regarding, diagnostic: &Diagnostic) {
+    pub(super) fn warn(&self, regarding: Regarding, diagnostic: &Finding) {
         self.recorder.tell(Notice::attached_to(regarding, diagnostic));
     }
 
@@ -429,7 +429,7 @@ impl Shared {
                      for ten minutes. Answers are not affected. Turn off the other writer (KubeFed's DNS controllers, \
                      for instance)"
                 );
-                self.warn(self.regarding(key), &Diagnostic::new(Reason::ForeignWriter, message));
+                self.warn(self.regarding(key), &Finding::new(Reason::ForeignWriter, message));
             }
             Effect::None | Effect::Changed | Effect::Healed => {}
         }

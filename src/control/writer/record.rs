@@ -12,7 +12,7 @@ use std::{
 use mcdns_api::{DnsEndpoint, Standing, StandingKey, StandingKind};
 use mcdns_model::{
     NamespacedName, RecordId, RecordKind, Requester,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     site::config::REMOTE_RECORD_LABEL,
 };
 use serde_json::{Value, json};
@@ -161,7 +161,7 @@ pub(super) async fn reconcile_endpoint(
 
 fn report_name_taken(shared: &Shared, endpoint: &StandingKey) -> JobResult {
     let message = "a record at another site gets no DNSEndpoint here, because this one has its name";
-    shared.warn(shared.regarding(endpoint), &Diagnostic::new(Reason::EndpointNameTaken, message).help("rename it"));
+    shared.warn(shared.regarding(endpoint), &Finding::new(Reason::EndpointNameTaken, message).help("rename it"));
     shared.state().cache.forget_if_absent(endpoint);
     JobResult::Done(Duration::ZERO)
 }
@@ -290,7 +290,7 @@ pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &Sta
     let message = format!("{key} was part of a mass deletion, and this replica cannot tell whether that was intended");
     let help = format!("if it was: kubectl delete {plural}.{group} {name} --namespace {namespace}");
     let regarding = Regarding { uid: Some(existing.uid.clone()), ..shared.regarding(endpoint) };
-    shared.warn(regarding, &Diagnostic::new(Reason::OrphanKept, message).help(help));
+    shared.warn(regarding, &Finding::new(Reason::OrphanKept, message).help(help));
     true
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     Object, ResourceKind, Scope, WorkloadKind,
-    check::{Diagnostic, Reason, Severity, nearest, shorten},
+    check::{Finding, Reason, Severity, nearest, shorten},
     discovery::{Annotations, SourceKind},
     export::Export,
     units::TimeSpan,
@@ -132,8 +132,7 @@ impl<'a> View<'a> {
     /// Reports a wildcard that is published, as external-dns would do, although the author of the object may not have
     /// intended it.
     pub(super) fn report_wildcard(&mut self, host: &str, field: &str, why: &str, help: &str) {
-        let finding =
-            Diagnostic::new(Reason::ImpliedWildcard, format!("{} is published, because {why}", shorten(host)));
+        let finding = Finding::new(Reason::ImpliedWildcard, format!("{} is published, because {why}", shorten(host)));
         self.report(finding.with_severity(Severity::Info).field(field).help(help));
     }
 
@@ -211,8 +210,8 @@ pub(super) fn with_targets(export: Export, annotations: &Annotations) -> Export 
     }
 }
 
-pub(super) fn warning(reason: Reason, key: &str, message: String) -> Diagnostic {
-    let finding = Diagnostic::new(reason, message).field(format!("metadata.annotations[{key}]"));
+pub(super) fn warning(reason: Reason, key: &str, message: String) -> Finding {
+    let finding = Finding::new(reason, message).field(format!("metadata.annotations[{key}]"));
     finding.with_severity(Severity::Warning)
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap},
     discovery::{HOSTNAME_FIELD, HostBackends, IngressFact, PUBLISH_LABEL, ServiceFact, ServiceType, SourceKind},
     export::{Export, Forwarding, MissingAddress},
@@ -94,7 +94,7 @@ fn report_unused_hostnames(view: &mut View<'_>, service: &ServiceFact) {
             ),
         )
     };
-    let finding = Diagnostic::new(Reason::IneffectiveField, format!("has no effect, because {why}"));
+    let finding = Finding::new(Reason::IneffectiveField, format!("has no effect, because {why}"));
     view.report(finding.with_severity(Severity::Warning).field(HOSTNAME_FIELD).help(help));
 }
 
@@ -133,7 +133,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
         view.report_unread(annotations, INGRESS_KEYS);
     }
     if is_labelled && exports.is_empty() {
-        let finding = Diagnostic::new(Reason::NoHosts, "the Ingress is labelled for publication, but has no host");
+        let finding = Finding::new(Reason::NoHosts, "the Ingress is labelled for publication, but has no host");
         view.report(finding.field("spec.rules[].host").help("give a rule a host, such as www.example.com"));
     }
     let workload = view.workload(WorkloadKind::Ingress);
@@ -184,7 +184,7 @@ fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> 
             backends.has_others = true;
         } else {
             let message = format!("Service {} has no EndpointSlice, so it is no backend", shorten(&name.name));
-            let finding = Diagnostic::new(Reason::BackendMissing, message).with_severity(Severity::Info);
+            let finding = Finding::new(Reason::BackendMissing, message).with_severity(Severity::Info);
             view.report(finding.field("spec.rules[].http.paths[].backend").help("check the name of the Service"));
         }
     }
@@ -205,7 +205,7 @@ fn report_kept_by_default(view: &mut View<'_>, cluster: &ClusterName, ingress: &
     {
         let message =
             format!("{} cannot fail over from {cluster}, where only the default backend is ready", shorten(host));
-        let finding = Diagnostic::new(Reason::CannotFailOver, message).with_severity(Severity::Info);
+        let finding = Finding::new(Reason::CannotFailOver, message).with_severity(Severity::Info);
         view.report(finding.field("spec.defaultBackend").help("if it should, give the host a rule for the path /"));
     }
 }
@@ -220,6 +220,6 @@ fn report_no_address(view: &mut View<'_>, kind: ServiceType, help: &str) {
         ServiceType::NodePort => "a NodePort Service",
         ServiceType::ExternalName => "an ExternalName Service without spec.externalName",
     };
-    let finding = Diagnostic::new(Reason::NoExternalAddress, format!("{service} has no external address"));
+    let finding = Finding::new(Reason::NoExternalAddress, format!("{service} has no external address"));
     view.report(finding.field("spec.type").help(help));
 }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
     ClusterName, Inventory, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::CollectBTree as _,
     discovery::{FlomeshBalancing, FlomeshFact, FlomeshTarget, SourceKind, targets},
     export::{ClientPolicy, Export},
@@ -29,7 +29,7 @@ pub(super) fn derive(view: &mut View<'_>, fact: &FlomeshFact) {
     match fact {
         FlomeshFact::Gateway { .. } => {}
         FlomeshFact::Export { rejection: Some(reason), .. } => {
-            let finding = Diagnostic::new(Reason::InvalidExport, format!("the export is not published: {reason}"))
+            let finding = Finding::new(Reason::InvalidExport, format!("the export is not published: {reason}"))
                 .with_severity(Severity::Warning);
             let help = "it needs its Service, and a path that no other export or Ingress in the cluster has; the \
                         controller checks again when the export is edited";
@@ -86,8 +86,7 @@ fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing,
     if balancing != FlomeshBalancing::Locality {
         for (cluster, weight) in targets {
             if view.cluster(cluster).is_none() {
-                let finding =
-                    Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster {}", shorten(cluster)));
+                let finding = Finding::new(Reason::NoSuchCluster, format!("there is no cluster {}", shorten(cluster)));
                 view.report(
                     finding.field("spec.targets[].clusterKey").help("write REGION/ZONE/GROUP/NAME of a Cluster"),
                 );
@@ -118,7 +117,7 @@ fn policy(view: &mut View<'_>, local: &ClusterName, balancing: FlomeshBalancing,
 }
 
 /// Returns `spec.gatewayHost` of a managed Cluster.
-fn gateway<'a>(view: &mut View<'a>, cluster: &ClusterName) -> Result<Option<&'a Arc<str>>, Box<Diagnostic>> {
+fn gateway<'a>(view: &mut View<'a>, cluster: &ClusterName) -> Result<Option<&'a Arc<str>>, Box<Finding>> {
     let fact = match view.get(ResourceKind::FlomeshGateway, &Scope::Host, &NamespacedName::new("", cluster)) {
         Some(Resource::Flomesh(fact)) => Some(&**fact),
         _ => None,
@@ -129,7 +128,7 @@ fn gateway<'a>(view: &mut View<'a>, cluster: &ClusterName) -> Result<Option<&'a 
         None => ("does not exist in the host", "a member must have the same name as its Cluster"),
     };
     let message = format!("the Cluster {} {problem}, so its gateway is omitted", shorten(cluster));
-    Err(Diagnostic::new(Reason::GatewayUnmanaged, message).help(help).into())
+    Err(Finding::new(Reason::GatewayUnmanaged, message).help(help).into())
 }
 
 fn report_path(view: &mut View<'_>, cluster: &str, path: Option<&str>, field: &str) {
@@ -137,5 +136,5 @@ fn report_path(view: &mut View<'_>, cluster: &str, path: Option<&str>, field: &s
     let message = format!("the gateway of {cluster} serves it at the path {path}, which DNS cannot convey");
     let help = "clients must use that path; to serve the name at /, add an Ingress of class pipy with the name as its \
                 host, unless an export in that cluster has the path /";
-    view.report(Diagnostic::new(Reason::ExportPath, message).with_severity(Severity::Info).field(field).help(help));
+    view.report(Finding::new(Reason::ExportPath, message).with_severity(Severity::Info).field(field).help(help));
 }

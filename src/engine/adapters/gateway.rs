@@ -7,7 +7,7 @@ mod history;
 mod parents;
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
     discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Listener, Parent, Route, SourceKind},
     export::Export,
@@ -81,11 +81,11 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         let message = format!("{} is omitted: it matches no listener of the route's parents", shorten(host));
         let key = if annotated.contains(*host) { annotations.entry("hostname") } else { None };
         let field = key.map_or("spec.hostnames".to_owned(), |(key, _)| format!("metadata.annotations[{key}]"));
-        let finding = Diagnostic::new(Reason::HostWithoutListener, message).field(field);
+        let finding = Finding::new(Reason::HostWithoutListener, message).field(field);
         view.report(finding.help("add a listener for this host that its controller accepts, or remove the host"));
     }
     if is_attached && requested.is_empty() && hosts.is_empty() {
-        let finding = Diagnostic::new(Reason::NoHosts, "neither the route nor its listeners have a host name");
+        let finding = Finding::new(Reason::NoHosts, "neither the route nor its listeners have a host name");
         report(view, Severity::Info, finding.field("spec.hostnames").help("list the hosts that the route serves"));
     }
     let workload = view.workload(kind);
@@ -159,12 +159,12 @@ fn report_unread_target(view: &mut View<'_>, annotations: &Annotations) {
 fn report_parents(view: &mut View<'_>, route: &Route, details: &GatewayDetails) {
     for (index, kind) in &details.unsupported_parents {
         let message = format!("a parent of kind {} is not supported, and gives no address", shorten(kind));
-        let finding = Diagnostic::new(Reason::ParentUnsupported, message).field(format!("spec.parentRefs[{index}]"));
+        let finding = Finding::new(Reason::ParentUnsupported, message).field(format!("spec.parentRefs[{index}]"));
         view.report(finding.help("attach the route to a Gateway or a ListenerSet of gateway.networking.k8s.io"));
     }
     if details.uses_default_gateways {
         let message = "default Gateways are not supported as parents, and give no address";
-        let finding = Diagnostic::new(Reason::ParentUnsupported, message).field("spec.useDefaultGateways");
+        let finding = Finding::new(Reason::ParentUnsupported, message).field("spec.useDefaultGateways");
         view.report(finding.help("list the Gateways in spec.parentRefs instead"));
     }
     for Parent { reference, status } in &route.parents {
@@ -175,11 +175,11 @@ fn report_parents(view: &mut View<'_>, route: &Route, details: &GatewayDetails) 
             }
             _ => (Severity::Info, format!("{reference} has not yet accepted this version of the route")),
         };
-        let finding = Diagnostic::new(Reason::RouteNotAccepted, message).field("status.parents");
+        let finding = Finding::new(Reason::RouteNotAccepted, message).field("status.parents");
         report(view, severity, finding.help("`kubectl describe` of the route shows the conditions of each parent"));
     }
 }
 
-fn report(view: &mut View<'_>, severity: Severity, finding: Diagnostic) {
+fn report(view: &mut View<'_>, severity: Severity, finding: Finding) {
     view.report(finding.with_severity(severity));
 }

@@ -16,7 +16,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, NamespacedName, Object, ObjectKey, Observation, RecordId, ResourceKind, Timestamp,
-    check::Diagnostic,
+    check::Finding,
     collections::{SortedMap, SortedSet},
     discovery::DiscoveryOptions,
     export::RecentLists,
@@ -72,7 +72,7 @@ pub(crate) struct Discovery {
 struct Derived {
     records: Box<[(RecordId, ClusterName)]>,
     client_policies: Box<[(RecordId, ClusterName)]>,
-    findings: Box<[Diagnostic]>,
+    findings: Box<[Finding]>,
     dependencies: Box<[Dependency]>,
     deadline: Option<Timestamp>,
 }
@@ -87,7 +87,7 @@ impl Discovery {
     }
 
     /// The findings of all adapters.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
         self.derived.iter().flat_map(|(key, one)| one.findings.iter().map(move |one| one.clone().with_subject(key)))
     }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     NamespacedName, ResourceKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::{IstioRule, RouterFact, RouterObject, VirtualService},
 };
@@ -39,7 +39,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
         return;
     }
     if route.gateways.is_empty() && targets.is_none() {
-        let finding = Diagnostic::new(Reason::ParentMissing, "the route applies only inside the mesh");
+        let finding = Finding::new(Reason::ParentMissing, "the route applies only inside the mesh");
         view.report(finding.with_severity(Severity::Info).field("spec.gateways").help("to publish it, name a Gateway"));
     }
     let parents: Vec<_> =
@@ -71,7 +71,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
         } else if serving.is_empty() && !parents.is_empty() {
             let message = format!("{} is omitted: no server of the route's Gateways admits it", shorten(&host));
             let help = "add the host to spec.servers[].hosts of a Gateway, for the namespace of the route";
-            view.report(Diagnostic::new(Reason::HostWithoutListener, message).field(view.host_field()).help(help));
+            view.report(Finding::new(Reason::HostWithoutListener, message).field(view.host_field()).help(help));
         }
     }
     view.export_route(object, hosts);

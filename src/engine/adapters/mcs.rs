@@ -11,7 +11,7 @@ use mcdns_model::{check::Reason, discovery::McsFact};
 pub(crate) use imported::{Import, Imports};
 use mcdns_model::{
     Resource, ResourceKind,
-    check::{Diagnostic, shorten},
+    check::{Finding, shorten},
     discovery::{ServiceType, SourceKind},
 };
 pub(super) use zone::check_slice;
@@ -55,5 +55,5 @@ fn export(view: &mut View<'_>, invalid: Option<&str>) {
             "give the ServiceExport the namespace and name of its Service",
         ),
     };
-    view.report(Diagnostic::new(Reason::InvalidExport, format!("nothing is exported: {why}")).field(field).help(help));
+    view.report(Finding::new(Reason::InvalidExport, format!("nothing is exported: {why}")).field(field).help(help));
 }

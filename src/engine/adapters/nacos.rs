@@ -5,7 +5,7 @@
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Resource, ResourceKind, Scope, WorkloadKind, WorkloadRef,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
     discovery::{NacosFact, NacosInstance, SourceKind},
     export::{EndpointCount, Export, Outside},
@@ -18,7 +18,7 @@ pub(super) fn derive(view: &mut View<'_>, service: &NacosFact) {
         return;
     }
     let Some(label) = &service.label else {
-        let finding = Diagnostic::new(Reason::InvalidName, "its name cannot be converted to a DNS label");
+        let finding = Finding::new(Reason::InvalidName, "its name cannot be converted to a DNS label");
         let help = "use at most 63 letters, digits and inner `-`, `_`, `.` or `:`";
         return view.report(finding.help(help));
     };
@@ -26,11 +26,11 @@ pub(super) fn derive(view: &mut View<'_>, service: &NacosFact) {
     if let Some(owner) = owner(view, &name).filter(|owner| owner.id != service.id) {
         let message = format!("the name {name} belongs to the Nacos service {}", shorten(&owner.id));
         let help = "rename one of them, or give their groups different values of targetNamespace";
-        return view.report(Diagnostic::new(Reason::NameClaimed, message).help(help));
+        return view.report(Finding::new(Reason::NameClaimed, message).help(help));
     }
     if service.empty_since.is_some() {
         let message = "Nacos reports no instance; the last ones stay in use for the grace period";
-        let finding = Diagnostic::new(Reason::NoInstances, message).with_severity(Severity::Warning);
+        let finding = Finding::new(Reason::NoInstances, message).with_severity(Severity::Warning);
         view.report(finding.help("after a restart of Nacos, instances register again by themselves"));
     }
 

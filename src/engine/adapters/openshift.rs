@@ -4,7 +4,7 @@
 
 use mcdns_model::{
     NamespacedName, Timestamp,
-    check::{Diagnostic, Reason, Severity, shorten, suggestion},
+    check::{Finding, Reason, Severity, shorten, suggestion},
     discovery::{OpenShiftRoute, ROUTER_ANNOTATION, RouterFact, RouterObject, RouterVerdict, targets},
 };
 
@@ -61,13 +61,13 @@ fn choose(view: &mut View<'_>, route: &OpenShiftRoute, routers: &mut Vec<&Router
             return routers.retain(|router| router.name == *wanted);
         }
         let message = format!("router `{}` has not admitted the route, so the others are used", shorten(wanted));
-        let finding = Diagnostic::new(Reason::InvalidAnnotation, message).with_severity(Severity::Warning);
+        let finding = Finding::new(Reason::InvalidAnnotation, message).with_severity(Severity::Warning);
         let help = suggestion(wanted, routers.iter().map(|router| router.name.as_str()), "routers");
         view.report(finding.field(format!("metadata.annotations[{ROUTER_ANNOTATION}]")).help(help));
     } else if routers.iter().any(|router| router.host == first.host && router.target != first.target) {
         let names = routers.iter().map(|router| shorten(&router.name)).collect::<Vec<_>>().join(", ");
         let message = format!("several routers have admitted the route ({names}); the first with an address is used");
-        let finding = Diagnostic::new(Reason::RouterIgnored, message).with_severity(Severity::Info);
+        let finding = Finding::new(Reason::RouterIgnored, message).with_severity(Severity::Info);
         view.report(
             finding
                 .field("status.ingress")
@@ -101,7 +101,7 @@ pub(super) fn carry_over(new: &RouterObject, previous: &RouterObject, now: Times
 /// Reports the routers that have refused a Route, or that none has judged its host.
 fn report_verdicts(view: &mut View<'_>, route: &OpenShiftRoute) {
     let mut report = |severity, message: String| {
-        let finding = Diagnostic::new(Reason::RouteNotAccepted, message).with_severity(severity);
+        let finding = Finding::new(Reason::RouteNotAccepted, message).with_severity(severity);
         view.report(finding.field("status.ingress").help("`oc describe route` shows the verdict of each router"));
     };
     for (name, reason) in route.routers.iter().filter_map(|router| Some((&router.name, router.refusal.as_ref()?))) {

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
     Resource, Routing,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     discovery::{
         Annotated, Annotations, ProviderAnnotations, RoutingKind, ServiceType, SourceKind, is_unset_property,
         weight_of_invalid_set, weight_of_set,
@@ -141,7 +141,7 @@ impl View<'_> {
     }
 }
 
-fn note(key: &str, message: &str) -> Diagnostic {
+fn note(key: &str, message: &str) -> Finding {
     warning(Reason::Route53Only, key, message.to_owned()).with_severity(Severity::Info)
 }
 

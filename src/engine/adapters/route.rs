@@ -5,7 +5,7 @@
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RouteKind, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedSet,
     discovery::{RouterObject, SourceKind},
     export::{Export, Forwarding},
@@ -85,7 +85,7 @@ impl View<'_> {
     }
 
     pub(super) fn report_no_hosts(&mut self) {
-        let finding = Diagnostic::new(Reason::NoHosts, "the route has no host name").with_severity(Severity::Info);
+        let finding = Finding::new(Reason::NoHosts, "the route has no host name").with_severity(Severity::Info);
         self.report(
             finding.field(self.host_field()).help(
                 "name its hosts there, or annotate external-dns.kubernetes.io/hostname (or your annotationPrefix)",
@@ -94,15 +94,15 @@ impl View<'_> {
     }
 
     pub(super) fn report_no_target(&mut self, why: &str) {
-        let finding = Diagnostic::new(Reason::RouteWithoutTarget, format!("the route is not published: {why}"));
+        let finding = Finding::new(Reason::RouteWithoutTarget, format!("the route is not published: {why}"));
         let help = "annotate external-dns.kubernetes.io/target (or your annotationPrefix) with the address or host name of its load balancer";
         self.report(finding.field("metadata.annotations").help(help));
     }
 }
 
 /// The finding about a cleared status during its grace period.
-pub(crate) fn status_cleared(field: &str) -> Diagnostic {
+pub(crate) fn status_cleared(field: &str) -> Finding {
     let message = "has lost its addresses; the last ones stay in use for the grace period";
-    let finding = Diagnostic::new(Reason::StatusCleared, message).with_severity(Severity::Warning);
+    let finding = Finding::new(Reason::StatusCleared, message).with_severity(Severity::Warning);
     finding.field(field).help("check the Pods of its controller")
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     NamespacedName, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedSet},
     discovery::{HostMatch, RouteBackends, RouterFact, RouterObject, TraefikRule},
 };
@@ -19,7 +19,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
     }
     let mut hosts = object.annotations.hosts("hostname");
     for (index, _) in rules.iter().enumerate().filter(|(_, rule)| rule.has_pattern && hosts.is_empty()) {
-        let finding = Diagnostic::new(Reason::HostPattern, "HostRegexp gives no name");
+        let finding = Finding::new(Reason::HostPattern, "HostRegexp gives no name");
         let finding = finding.with_severity(Severity::Info).field(format!("spec.routes[{index}].match"));
         view.report(finding.help(
             "annotate external-dns.kubernetes.io/hostname (or your annotationPrefix) with the hosts or a wildcard",

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_model::{
     ClusterFact, ClusterName, NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     WorkloadKind, WorkloadRef,
-    check::Diagnostic,
+    check::Finding,
     collections::{SortedMap, SortedSet},
     discovery::{DiscoveryOptions, IstioService, RouterFact, RouterObject, normal_host},
     export::{ClientPolicy, Export, RecentLists},
@@ -44,7 +44,7 @@ pub(super) struct Output {
     pub(super) client_policies: Vec<(RecordId, ClusterName, ClientPolicy)>,
     /// Names in the zone of `sources.clusterSet`.
     pub(super) imported: Import,
-    pub(super) findings: Vec<Diagnostic>,
+    pub(super) findings: Vec<Finding>,
     pub(super) dependencies: Vec<Dependency>,
     /// The next time at which the result changes although no input does.
     pub(super) deadline: Option<Timestamp>,
@@ -183,7 +183,7 @@ impl<'a> View<'a> {
     }
 
     /// Reports a finding about the object.
-    pub(super) fn report(&mut self, finding: Diagnostic) {
+    pub(super) fn report(&mut self, finding: Finding) {
         self.output.findings.push(finding.at_origin(self.object.origin.as_ref()));
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     NamespacedName, ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp,
-    check::Diagnostic,
+    check::Finding,
     collections::SortedMap,
     discovery::{KarmadaFact, RouterFact, ServiceType},
 };
@@ -96,7 +96,7 @@ impl Facts {
         matches!(&**fact, KarmadaFact::Service(service) if service.is_load_balancer)
     }
 
-    pub(crate) fn cleared_findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn cleared_findings(&self) -> impl Iterator<Item = Finding> {
         let is_used = |key: &&ObjectKey| match key.kind {
             ResourceKind::Ingress => {
                 self.model.ingresses.get(&key.namespaced_name()).is_some_and(|one| one.record.is_some())

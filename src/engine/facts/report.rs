@@ -13,7 +13,7 @@ use std::{
 
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, ObjectKey, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedSet},
     report::{Entry, ListId, SiteReport, Substitution, UnknownList},
 };
@@ -148,7 +148,7 @@ impl Facts {
     }
 
     /// Returns a finding for each cluster, and each object with names, that an agent may not report.
-    pub(crate) fn left_out_findings(&self) -> Vec<Diagnostic> {
+    pub(crate) fn left_out_findings(&self) -> Vec<Finding> {
         if !self.model.reported.is_agent() {
             return Vec::new();
         }
@@ -158,7 +158,7 @@ impl Facts {
             let message = format!("is not reported, because its entry {}", self.violation(&key, &entry)?);
             let help =
                 "to publish it, run `mcdns link CONTEXT... --agent CONTEXT` again with its cluster and namespace";
-            let finding = Diagnostic::new(Reason::OutsideSite, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::OutsideSite, message).with_severity(Severity::Warning);
             Some(finding.help(help).with_subject(key))
         };
         self.cluster_report_entries().chain(entries).filter_map(finding).collect()

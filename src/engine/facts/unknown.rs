@@ -3,7 +3,7 @@
 
 use mcdns_model::{
     RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     report::UnknownList,
 };
 
@@ -61,7 +61,7 @@ impl Facts {
     }
 
     /// Returns the finding about unknown lists, if there are any.
-    pub(crate) fn unknown_finding(&self) -> Option<Diagnostic> {
+    pub(crate) fn unknown_finding(&self) -> Option<Finding> {
         let message = format!(
             "{}, so queries for unknown names fail, and unknown addresses stay published",
             self.describe_unknown()?
@@ -72,6 +72,6 @@ impl Facts {
             "restore access, or cordon or remove the member; the SiteReport CRD and its permissions let a new \
              replica continue from what the leader has read"
         };
-        Some(Diagnostic::new(Reason::NamesUnknown, message).help(help).with_severity(Severity::Warning))
+        Some(Finding::new(Reason::NamesUnknown, message).help(help).with_severity(Severity::Warning))
     }
 }

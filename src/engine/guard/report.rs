@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
-    check::{self, Diagnostic},
+    check::{self, Finding},
     collections::{CollectBTree as _, SortedMap},
     hold::{RETURN_SECONDS, for_namespace, still_in_effect},
 };
@@ -163,12 +163,12 @@ impl<'a> GuardReader<'a> {
 
     /// Returns a finding for each hold, and for each restore from a backup that is in progress. The subject of a hold
     /// in a member is its KubeFedCluster.
-    pub(crate) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn findings(&self) -> impl Iterator<Item = Finding> {
         let model = self.facts.model();
         let system_namespace = &self.facts.options().system_namespace;
         let holds = self.holds.releasable(system_namespace).map(move |(group, hold)| {
             let annotated = self.holds.annotated(&group.0, system_namespace, model);
-            let finding = Diagnostic::new(check::Reason::DeletionHeld, message(group, hold));
+            let finding = Finding::new(check::Reason::DeletionHeld, message(group, hold));
             let finding = for_namespace(finding, self.holds.team_of(hold, system_namespace));
             let release = help(&hold.checksum, annotated.as_ref(), model);
             let finding = finding.help(format!("if that is a mistake, restore what was deleted; {release}"));
@@ -178,7 +178,7 @@ impl<'a> GuardReader<'a> {
             }
         });
         let edits = self.holds.versions.iter().map(|held| {
-            let finding = Diagnostic::new(check::Reason::DeletionHeld, held.message(system_namespace, model));
+            let finding = Finding::new(check::Reason::DeletionHeld, held.message(system_namespace, model));
             finding.help(help(&held.checksum, Some(&held.key(system_namespace)), model))
         });
         let of_teams = self.holds.releasable(system_namespace);

@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     EndpointId, ObjectKey, RecordId, ResourceKind, Restored, Scope, Timestamp,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
     hold::restore_checksum,
 };
@@ -161,10 +161,10 @@ impl Restores {
         self.messages().map(|(checksum, message)| HoldSummary::new("objects", &checksum, message))
     }
 
-    pub(super) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         self.messages().map(|(checksum, message)| {
             let help = format!("if it has finished: `mcdns release {checksum}`");
-            Diagnostic::new(Reason::RestoreInProgress, message).help(help).with_severity(Severity::Warning)
+            Finding::new(Reason::RestoreInProgress, message).help(help).with_severity(Severity::Warning)
         })
     }
 

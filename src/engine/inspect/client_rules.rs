@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 use mcdns_answer::clients::ClientMap;
 use mcdns_model::{
     NamespacedName, RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     geography::Country,
     traffic::{ClientRule, Policy},
@@ -17,11 +17,7 @@ use crate::traffic::{AudienceResult, Coverage, Evaluation, RuleFault};
 
 impl Inspector<'_> {
     /// Returns the findings about the client rules of a policy, each with the reason of its condition.
-    pub(super) fn client_rule_findings(
-        &self,
-        name: &NamespacedName,
-        policy: &Policy,
-    ) -> Vec<(&'static str, Diagnostic)> {
+    pub(super) fn client_rule_findings(&self, name: &NamespacedName, policy: &Policy) -> Vec<(&'static str, Finding)> {
         let mut findings = Vec::new();
         if self.traffic.lacks_countries() {
             findings.extend(self.missing_countries_finding(name, policy).map(|finding| ("CountriesUnknown", finding)));
@@ -58,7 +54,7 @@ impl Inspector<'_> {
 }
 
 /// Warns of each rule whose networks take all clients of an address family from the countries of another rule.
-fn catch_all_findings(policy: &Policy) -> impl Iterator<Item = Diagnostic> {
+fn catch_all_findings(policy: &Policy) -> impl Iterator<Item = Finding> {
     policy.client_rules.iter().enumerate().filter_map(move |(index, rule)| {
         let others = policy.client_rules.iter().filter(|other| other.name != rule.name);
         let hidden = others.filter(|other| other.clients.needs_database()).min_by_key(|other| !other.is_strict())?;
@@ -68,13 +64,13 @@ fn catch_all_findings(policy: &Policy) -> impl Iterator<Item = Diagnostic> {
              and continents",
             rule.name, hidden.name
         );
-        let finding = Diagnostic::new(Reason::CatchAllRule, message).with_severity(Severity::Warning);
+        let finding = Finding::new(Reason::CatchAllRule, message).with_severity(Severity::Warning);
         let help = "remove the rule, and choose the pools of all other clients with spec.failover.tiers";
         Some(finding.field(format!("spec.clientRules[{index}].match.networks")).help(help))
     })
 }
 
-fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Diagnostic {
+fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Finding {
     let name = &rule.name;
     let records = match records {
         [first, others @ ..] if !others.is_empty() => format!("{first} and {} more", others.len()),
@@ -103,7 +99,7 @@ fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Dia
             repair,
         ),
     };
-    Diagnostic::new(reason, message).with_severity(severity_if_lost(rule)).help(help)
+    Finding::new(reason, message).with_severity(severity_if_lost(rule)).help(help)
 }
 
 pub(super) fn severity_if_lost(rule: &ClientRule) -> Severity {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_answer::clients::{ClientMap, ClientOptions};
 use mcdns_model::{
     ClusterName, NamespacedName, Resource, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Reason, Severity, shorten},
+    check::{Finding, FindingCode, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::ExternalTarget,
 };
@@ -15,7 +15,7 @@ use super::Inspector;
 
 impl Inspector<'_> {
     /// Returns warnings about the `clients` settings.
-    pub fn diagnose_clients(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+    pub fn diagnose_clients(&self, options: &ClientOptions) -> Vec<Finding> {
         [self.diagnose_networks(options), self.diagnose_regions(options)].concat()
     }
 
@@ -28,7 +28,7 @@ impl Inspector<'_> {
     }
 
     /// Returns one warning for each region whose missing coordinates can change an answer.
-    fn diagnose_regions(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+    fn diagnose_regions(&self, options: &ClientOptions) -> Vec<Finding> {
         let mut choices = SortedMap::new();
         for (regions, policy) in self.proximity_choices() {
             choices.entry(regions).or_insert(policy);
@@ -58,14 +58,14 @@ impl Inspector<'_> {
                 "region `{region}` has no coordinates, so spec.proximity of TrafficPolicy {policy} cannot tell which \
                  regions are near it"
             );
-            let finding = Diagnostic::new(Reason::RegionWithoutCoordinates, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::RegionWithoutCoordinates, message).with_severity(Severity::Warning);
             finding.field("clients.regions").help(format!("add `{region}: {{latitude: DEGREES, longitude: DEGREES}}`"))
         });
         warnings.collect()
     }
 
     /// Returns warnings about entries of `clients.networks` that name an unknown cluster or region.
-    fn diagnose_networks(&self, options: &ClientOptions) -> Vec<Diagnostic> {
+    fn diagnose_networks(&self, options: &ClientOptions) -> Vec<Finding> {
         if options.networks.is_empty() || self.facts.clusters().states.is_empty() {
             return Vec::new();
         }
@@ -81,7 +81,7 @@ impl Inspector<'_> {
         let mut findings = Vec::new();
         for (index, network) in options.networks.iter().enumerate() {
             let mut warn = |field: &str, message: String, help: &str| {
-                let finding = Diagnostic::new(FindingCode::RefusedSetting, message).with_severity(Severity::Warning);
+                let finding = Finding::new(FindingCode::RefusedSetting, message).with_severity(Severity::Warning);
                 findings.push(finding.field(format!("clients.networks[{index}].{field}")).help(help));
             };
             if let Some(cluster) = network.cluster.as_ref().filter(|cluster| !is_pool(cluster)) {

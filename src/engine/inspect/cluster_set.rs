@@ -6,7 +6,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Reason, shorten},
+    check::{Finding, FindingCode, Reason, shorten},
     discovery::ClusterSetOptions,
     health::ClusterPhase,
 };
@@ -26,7 +26,7 @@ impl Inspector<'_> {
         let Some(options) = self.facts.cluster_set().filter(|options| name.is_at_or_below(&options.zone)) else {
             return Vec::new();
         };
-        let mut hints = Vec::from_iter(self.cluster_set_fault().map(|fault| fault.finding.message));
+        let mut hints = Vec::from_iter(self.cluster_set_fault().map(|fault| fault.message));
         let Some(import) = options.import_of(name) else { return hints };
         let context = self.layer.context();
         let default = &options.cluster;
@@ -56,19 +56,19 @@ impl Inspector<'_> {
         hints
     }
 
-    pub(super) fn cluster_set_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn cluster_set_findings(&self) -> Vec<Finding> {
         let refused = self.facts.discovery().imports.iter().filter_map(|(cluster, import, records)| {
             let name = records.names.keys().find(|name| self.layer.zones().admit(&import.namespace, name).is_err())?;
             let message = format!("{name} is omitted: a Domain above it does not admit namespace {}", import.namespace);
             let key = ResourceKind::ServiceImport.key(Scope::Member(cluster.clone()), import);
             let help = "allow the namespace in that Domain, or choose a sources.clusterSet.zone outside it";
-            Some(Diagnostic::new(FindingCode::NamespaceNotAllowed, message).help(help).with_subject(key))
+            Some(Finding::new(FindingCode::NamespaceNotAllowed, message).help(help).with_subject(key))
         });
         refused.chain(self.cluster_set_fault()).collect()
     }
 
     /// Says why the ServiceImports of the default cluster are not served.
-    fn cluster_set_fault(&self) -> Option<Diagnostic> {
+    fn cluster_set_fault(&self) -> Option<Finding> {
         let ClusterSetOptions { zone, cluster } = self.facts.cluster_set()?;
         // The host may not have been read yet.
         if self.facts.clusters().states.is_empty() {
@@ -86,7 +86,7 @@ impl Inspector<'_> {
             let help = "check that the cluster is reachable and has the MCS CRDs, and that mcdns may list them";
             (Reason::ImportsUnread, "cluster", why, help)
         };
-        let finding = Diagnostic::new(reason, format!("the default view of {zone} is not served: {why}"));
+        let finding = Finding::new(reason, format!("the default view of {zone} is not served: {why}"));
         Some(finding.field(format!("sources.clusterSet.{field}")).help(help))
     }
 }

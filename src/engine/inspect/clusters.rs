@@ -3,7 +3,7 @@
 
 use mcdns_model::{
     ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, Reason, Severity, nearest, shorten},
+    check::{Finding, FindingCode, Reason, Severity, nearest, shorten},
     collections::SortedSet,
     discovery::SourceKind,
     health::{ClusterPhase, Health, describe_reason},
@@ -20,13 +20,12 @@ use crate::{
 const TOPOLOGY_LABELS: &str = "topology.kubernetes.io/region and topology.kubernetes.io/zone";
 
 impl Inspector<'_> {
-    pub(super) fn cluster_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn cluster_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         let namespace = &self.facts.options().system_namespace;
         for (name, object) in self.layer.model().clusters.iter().filter(|(name, _)| name.namespace != *namespace) {
             let message = "a KubeFedCluster outside the system namespace is ignored";
-            let finding =
-                Diagnostic::new(Reason::OutsideSystemNamespace, message).help(format!("move it to {namespace}"));
+            let finding = Finding::new(Reason::OutsideSystemNamespace, message).help(format!("move it to {namespace}"));
             findings.push(
                 finding.at_origin(object.origin.as_ref()).with_subject(ResourceKind::Cluster.key(Scope::Host, name)),
             );
@@ -60,10 +59,10 @@ impl Inspector<'_> {
 
     /// Warns of each cluster of ErieCanal or FSM whose ServiceExports are known only from ServiceImports elsewhere. If
     /// none of their clusters is read at all, returns one warning about that instead.
-    fn unread_exports(&self) -> Vec<Diagnostic> {
+    fn unread_exports(&self) -> Vec<Finding> {
         let model = self.facts.model();
         let states = &self.facts.clusters().states;
-        let warning = |message: &str| Diagnostic::new(Reason::ExportsUnread, message).with_severity(Severity::Warning);
+        let warning = |message: &str| Finding::new(Reason::ExportsUnread, message).with_severity(Severity::Warning);
         let join = |name: &ClusterName| format!("run `mcdns join {name}` with the control plane as the host");
         let mut exports = model.discovered.values().flat_map(Discovered::exports);
         if model.known_exports.is_empty() && !exports.any(|one| one.export.source == SourceKind::Flomesh) {
@@ -94,7 +93,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the finding for a member whose objects were read, but that no inventory lists as a cluster.
-    fn unlisted_member(&self, name: &ClusterName) -> Diagnostic {
+    fn unlisted_member(&self, name: &ClusterName) -> Finding {
         let options = &self.facts.discovery().options;
         let (message, help) = if options.has(SourceKind::Karmada) || options.inventories.argocd_namespace.is_some() {
             let help = match nearest(name, self.facts.clusters().states.keys().map(|name| &**name)) {
@@ -106,7 +105,7 @@ impl Inspector<'_> {
             let help = format!("add a KubeFedCluster {name} in {}", self.facts.options().system_namespace);
             ("the host has no KubeFedCluster of this name, so the member is ignored", help)
         };
-        Diagnostic::new(FindingCode::MemberWithoutCluster, message)
+        Finding::new(FindingCode::MemberWithoutCluster, message)
             .with_subject(ObjectKey::observed_member(name))
             .help(help)
     }
@@ -129,7 +128,7 @@ impl Inspector<'_> {
         (count > 0).then_some(count)
     }
 
-    fn cordoned_finding(&self, name: &ClusterName, state: &ClusterState) -> Option<Diagnostic> {
+    fn cordoned_finding(&self, name: &ClusterName, state: &ClusterState) -> Option<Finding> {
         let help = match self.facts.clusters().asked_cordons.get(name) {
             _ if !state.cordoned => return None,
             Some(true) => format!("to undo that, at each replica: `mcdns uncordon {name} --admin ADDR:PORT`"),
@@ -146,12 +145,12 @@ impl Inspector<'_> {
         message.extend(
             state.fact().cordon_reason.as_deref().map(|reason| format!("; the reason is: {}", shorten(reason))),
         );
-        let finding = Diagnostic::new(FindingCode::ClusterCordoned, message);
+        let finding = Finding::new(FindingCode::ClusterCordoned, message);
         Some(finding.field("metadata.annotations[mcdns.io/cordon]").help(help))
     }
 
-    fn locality_finding(&self, name: &ClusterName, state: &ClusterState, message: String) -> Diagnostic {
-        let finding = Diagnostic::new(FindingCode::LocalityMissing, message);
+    fn locality_finding(&self, name: &ClusterName, state: &ClusterState, message: String) -> Finding {
+        let finding = Finding::new(FindingCode::LocalityMissing, message);
         let inventory = state.fact().inventory;
         if self.layer.model().members.get(name).and_then(Locality::region_of_nodes).is_some() {
             let fields = if inventory.is_some() { "its inventory entry" } else { "the KubeFedCluster's status" };
@@ -178,19 +177,19 @@ impl ClusterState {
 }
 
 /// Reports a check that would not tell a lost cluster from a healthy one.
-fn check_finding(state: &ClusterState) -> Option<Diagnostic> {
+fn check_finding(state: &ClusterState) -> Option<Finding> {
     let ClusterCheck { state: result, reason, .. } = state.check.as_ref()?;
     let finding = match result {
         CheckState::Invalid => {
-            Diagnostic::new(Reason::ClusterCheckInvalid, format!("the check is ignored, because {reason}"))
+            Finding::new(Reason::ClusterCheckInvalid, format!("the check is ignored, because {reason}"))
                 .help("use a URL that only this cluster answers, such as https://lb-ohio.example.net/healthz")
         }
         CheckState::Unknown => {
-            Diagnostic::new(Reason::ClusterCheckFailing, format!("the check cannot be probed: {reason}"))
+            Finding::new(Reason::ClusterCheckFailing, format!("the check cannot be probed: {reason}"))
                 .help("correct the URL, or let this server reach it; until then, the grace period applies")
         }
         CheckState::Failing if state.phase == ClusterPhase::Ready => {
-            Diagnostic::new(Reason::ClusterCheckFailing, format!("the cluster is Ready, but its check fails: {reason}"))
+            Finding::new(Reason::ClusterCheckFailing, format!("the cluster is Ready, but its check fails: {reason}"))
                 .help(
                     "correct the URL or repair what answers it; no traffic moves, but the cluster has no grace period",
                 )
@@ -200,14 +199,14 @@ fn check_finding(state: &ClusterState) -> Option<Diagnostic> {
     Some(finding.with_severity(Severity::Warning).field("metadata.annotations[mcdns.io/check]"))
 }
 
-fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Diagnostic> {
+fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Finding> {
     if state.health == Health::Ready {
         return returning(name, state);
     }
     let cluster = state.fact();
     if cluster.is_under_traffic_control {
         let finding =
-            Diagnostic::new(Reason::TrafficControl, format!("a Remedy of Karmada takes traffic away from {name}"));
+            Finding::new(Reason::TrafficControl, format!("a Remedy of Karmada takes traffic away from {name}"));
         return Some(
             finding.field("status.remedyActions").help("repair what the Remedy detects, or delete the Remedy"),
         );
@@ -235,28 +234,28 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Diagnost
     if is_kept {
         help.push_str("; until then, its last known addresses are used, for at most 24 hours");
     }
-    let finding = Diagnostic::new(Reason::ClusterNotReady, format!("{problem}{check}")).help(help);
+    let finding = Finding::new(Reason::ClusterNotReady, format!("{problem}{check}")).help(help);
     // Argo CD lists a cluster as a Secret, which has no conditions.
     let has_conditions = state.site.is_none() && cluster.inventory != Some(Inventory::ArgoCd);
     Some(if has_conditions { finding.field("status.conditions") } else { finding })
 }
 
 /// Reports a cluster whose outage continues although its API server has returned.
-fn returning(name: &str, state: &ClusterState) -> Option<Diagnostic> {
+fn returning(name: &str, state: &ClusterState) -> Option<Finding> {
     let (ClusterPhase::Returning { until }, Some(check)) = (state.phase, &state.check) else { return None };
     let message = format!("{}: {}", PoolState::Returning.brief().about(name), check.reason);
     let help = format!("repair what answers the check; its traffic returns when that passes, or at {}", until.to_utc());
-    Some(Diagnostic::new(Reason::ClusterNotReady, message).field("metadata.annotations[mcdns.io/check]").help(help))
+    Some(Finding::new(Reason::ClusterNotReady, message).field("metadata.annotations[mcdns.io/check]").help(help))
 }
 
 /// Returns the finding for a member that has not been read. `records` is the result of `unread_records`.
-fn unobserved(name: &ClusterName, state: &ClusterState, records: usize) -> Option<Diagnostic> {
+fn unobserved(name: &ClusterName, state: &ClusterState, records: usize) -> Option<Finding> {
     let message = match records {
         0 => "no data has been read from the member, so it has no targets".to_owned(),
         1 => "no data has been read from the member for 1 record, which has no targets there".to_owned(),
         _ => format!("no data has been read from the member for {records} records, which have no targets there"),
     };
-    let finding = Diagnostic::new(Reason::MemberUnread, message);
+    let finding = Finding::new(Reason::MemberUnread, message);
     match state.fact().inventory {
         // These inventories supply addresses themselves.
         Some(Inventory::Karmada | Inventory::Flomesh) => None,

@@ -4,7 +4,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{SortedSet, StableSort as _},
     view::VIEW_ANNOTATION,
 };
@@ -14,7 +14,7 @@ use crate::layer::{Claimant, SlotOwner, WantedContent};
 
 impl Inspector<'_> {
     /// Returns findings about names that a record claims but does not get.
-    pub(super) fn conflict_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn conflict_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         let mut contested = self.layer.claims().contested();
         contested.extend(self.layer.kept_names().cloned());
@@ -37,7 +37,7 @@ impl Inspector<'_> {
                 |name: &OwnerName| self.layer.is_reserved(name) && !contested.contains(name) && !left_out(name);
             for claim in state.claims().iter().filter(|claim| reserved(&claim.name)) {
                 let message = format!("{} belongs to static records or the zone itself", claim.name);
-                let finding = Diagnostic::new(Reason::NameReserved, message).with_subject(&state.claimant.key());
+                let finding = Finding::new(Reason::NameReserved, message).with_subject(&state.claimant.key());
                 let object = self.facts.record_object(&state.claimant.key());
                 findings.push(finding.at_origin(origin_of(object)));
             }
@@ -46,9 +46,8 @@ impl Inspector<'_> {
     }
 
     /// Returns the finding for a record that has lost a name to `holder`.
-    fn conflict_finding(&self, key: &RecordId, name: &OwnerName, holder: &str) -> Diagnostic {
-        let lost =
-            |reason, consequence: &str| Diagnostic::new(reason, format!("{name} belongs to {holder}{consequence}"));
+    fn conflict_finding(&self, key: &RecordId, name: &OwnerName, holder: &str) -> Finding {
+        let lost = |reason, consequence: &str| Finding::new(reason, format!("{name} belongs to {holder}{consequence}"));
         if self.layer.is_reserved(name) {
             let help = "static records and the zone's own names take precedence over records";
             return lost(Reason::NameReserved, "").help(help);

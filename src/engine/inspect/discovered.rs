@@ -4,7 +4,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ObjectRef, RecordId, Requester, WorkloadRef,
-    check::Diagnostic,
+    check::Finding,
     discovery::{HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
     stored,
 };
@@ -37,15 +37,15 @@ impl Inspector<'_> {
         let namespace = label(1);
         let has_levels = label(3) == "svc";
         let mentions = self.layer.model().objects_mentioning(&text);
-        let is_related = |finding: &Diagnostic| {
+        let is_related = |finding: &Finding| {
             let subject = finding.subject.as_ref().and_then(ObjectRef::name);
             finding.key().is_some_and(|key| mentions.contains(key))
                 || has_levels && subject == Some((&namespace, &service))
                 || winner.as_ref().is_some_and(|key| subject == Some((&key.name.namespace, &key.name.name)))
         };
-        let mut findings: Vec<Diagnostic> = self.facts.discovery().findings().filter(is_related).collect();
+        let mut findings: Vec<Finding> = self.facts.discovery().findings().filter(is_related).collect();
         findings.sort_by_cached_key(|finding| finding.key().map(stored::order));
-        let show = |one: &Diagnostic| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
+        let show = |one: &Finding| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
         let mut hints: Vec<String> = findings.iter().map(show).take(MAX_HINTS).collect();
         if winner.is_some() || self.layer.is_reserved(name) || self.layer.endpoints_at(name).is_some() {
             return hints;

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Resource, ResourceKind,
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::SortedMap,
 };
 
@@ -18,7 +18,7 @@ use crate::condition::RecordCondition;
 impl<'a> Inspector<'a> {
     /// Returns the conditions of every known Domain: `Ready`, and those of the deletion guard.
     pub fn domain_statuses(&self) -> BTreeMap<NamespacedName, (&'a Arc<Object>, Vec<RecordCondition>)> {
-        let faults: SortedMap<&ObjectKey, &Diagnostic> =
+        let faults: SortedMap<&ObjectKey, &Finding> =
             self.layer.zones().findings.iter().filter_map(|one| domain_fault(one)).collect();
         let mut conditions = BTreeMap::new();
         for (key, object) in &self.layer.model().domains {
@@ -35,7 +35,7 @@ impl<'a> Inspector<'a> {
 }
 
 /// Returns a finding with the key of its Domain, if it belongs in that Domain's `Ready` condition.
-fn domain_fault(finding: &Diagnostic) -> Option<(&ObjectKey, &Diagnostic)> {
+fn domain_fault(finding: &Finding) -> Option<(&ObjectKey, &Finding)> {
     let is_relevant = matches!(
         finding.code,
         FindingCode::DomainNamespace | FindingCode::DomainName | FindingCode::DomainShared | FindingCode::WrongObject
@@ -43,7 +43,7 @@ fn domain_fault(finding: &Diagnostic) -> Option<(&ObjectKey, &Diagnostic)> {
     if is_relevant { Some((finding.key()?, finding)) } else { None }
 }
 
-fn ready(domain: &str, fault: Option<&Diagnostic>) -> RecordCondition {
+fn ready(domain: &str, fault: Option<&Finding>) -> RecordCondition {
     let (reason, message) = match fault {
         None => ("Served", format!("the zone {domain} is served")),
         Some(finding) => {

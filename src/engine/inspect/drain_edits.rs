@@ -5,7 +5,7 @@
 //! Drain that covers nothing accepts any edit.
 
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     traffic::Drain,
 };
 
@@ -14,7 +14,7 @@ use crate::traffic::DrainScope;
 
 impl Inspector<'_> {
     /// Like [`Inspector::refusal_of_edit`], for a Drain.
-    pub fn refusal_of_drain_edit(&self, before: &Drain, after: &Drain, are_read: bool) -> Option<Diagnostic> {
+    pub fn refusal_of_drain_edit(&self, before: &Drain, after: &Drain, are_read: bool) -> Option<Finding> {
         if before == after {
             return None;
         }
@@ -28,9 +28,9 @@ impl Inspector<'_> {
         } else {
             return None;
         };
-        let mut refusal = Diagnostic::new(Reason::UnknownReplacement, message);
-        refusal.finding.field = problem.finding.field;
-        refusal.finding.help = problem.finding.help;
+        let mut refusal = Finding::new(Reason::UnknownReplacement, message);
+        refusal.field = problem.field;
+        refusal.help = problem.help;
         Some(refusal)
     }
 

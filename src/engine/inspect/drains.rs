@@ -5,7 +5,7 @@ use std::sync::Arc;
 use mcdns_dns::Ttl;
 use mcdns_model::{
     Object, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedSet,
     traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
 };
@@ -37,7 +37,7 @@ pub struct DrainReport {
 
 impl Inspector<'_> {
     /// Returns the findings that keep a drain from starting, each with the `reason` for the Accepted condition.
-    pub fn diagnose_drain(&self, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
+    pub fn diagnose_drain(&self, drain: &Drain) -> Vec<(&'static str, Finding)> {
         self.traffic.diagnose_drain(self.layers.drain_inputs(self.facts), drain)
     }
 
@@ -77,7 +77,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the findings about all drains.
-    pub(super) fn drain_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn drain_findings(&self) -> Vec<Finding> {
         let namespace = &self.facts.options().system_namespace;
         let mut findings = Vec::new();
         for (name, object) in self
@@ -87,7 +87,7 @@ impl Inspector<'_> {
             .filter(|(name, _)| name.namespace != *namespace)
         {
             let finding =
-                Diagnostic::new(Reason::OutsideSystemNamespace, "a Drain outside the system namespace is ignored");
+                Finding::new(Reason::OutsideSystemNamespace, "a Drain outside the system namespace is ignored");
             let finding = finding.at_origin(object.origin.as_ref()).help(format!("move it to {namespace}"));
             findings.push(finding.with_subject(ObjectKey::host(ResourceKind::Drain, &name.namespace, &name.name)));
         }
@@ -100,7 +100,7 @@ impl Inspector<'_> {
                 .map(|(_, finding)| with_undrain_help(finding, &state.spec).with_severity(severity))
                 .collect();
             if matches!(state.phase(), Some(DrainPhase::Paused | DrainPhase::Blocked)) {
-                let finding = Diagnostic::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
+                let finding = Finding::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
                 own.push(finding.help(
                     "give these names a healthy pool elsewhere, for each address family, each client rule with \
                      `whenDown: Stay` and each annotated location; a cordon would leave those clients without an address",
@@ -108,8 +108,7 @@ impl Inspector<'_> {
             }
             let origin = state.object.as_ref().and_then(|object| object.origin.as_ref());
             let subject = ObjectKey::host(ResourceKind::Drain, namespace, &state.name);
-            findings
-                .extend(own.into_iter().map(|finding: Diagnostic| finding.at_origin(origin).with_subject(&subject)));
+            findings.extend(own.into_iter().map(|finding: Finding| finding.at_origin(origin).with_subject(&subject)));
             findings.extend(long_ttl_findings(state));
         }
         findings
@@ -117,7 +116,7 @@ impl Inspector<'_> {
 }
 
 /// A Drain outlives its cluster. A similar name may then be that of the successor, which must not be drained.
-fn with_undrain_help(finding: Diagnostic, drain: &Drain) -> Diagnostic {
+fn with_undrain_help(finding: Finding, drain: &Drain) -> Finding {
     if finding.field.as_deref() != Some("spec.cluster") {
         return finding;
     }
@@ -129,7 +128,7 @@ fn with_undrain_help(finding: Diagnostic, drain: &Drain) -> Diagnostic {
 }
 
 /// Warns each workload whose TTL keeps a drain from moving traffic.
-fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
+fn long_ttl_findings(state: &DrainState) -> Vec<Finding> {
     let Some(status) = state.status.as_ref().filter(|status| status.phase == DrainPhase::LoweringTtl) else {
         return Vec::new();
     };
@@ -143,10 +142,7 @@ fn long_ttl_findings(state: &DrainState) -> Vec<Diagnostic> {
             status.move_start.to_utc()
         );
         let help = "a lower TTL shortens only later drains; operators can drain other namespaces separately";
-        Diagnostic::new(Reason::TtlDelaysDrain, message)
-            .with_severity(Severity::Warning)
-            .with_subject(record)
-            .help(help)
+        Finding::new(Reason::TtlDelaysDrain, message).with_severity(Severity::Warning).with_subject(record).help(help)
     });
     findings.collect()
 }

@@ -120,7 +120,7 @@ impl Inspector<'_> {
             Some(format!("{record} comes from site {}", self.facts.record_object(&record)?.site()?))
         }));
         let replaced = self.layer.context().replacement_findings(self.owner_of(name).as_ref());
-        explanation.hints.extend(replaced.into_iter().map(|one| one.finding.message));
+        explanation.hints.extend(replaced.into_iter().map(|one| one.message));
         explanation.hints.extend(self.denial_hint(name));
         explanation.hints.extend(self.layer.holder_hints(name));
         let discovered = self.discovery_hints(name);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::CollectBTree as _,
     traffic::{
         Failback, Policy,
@@ -82,7 +82,7 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns the findings about each pin of a policy that has not ended.
-    pub(super) fn pin_findings(&self, name: &NamespacedName, policy: &Policy) -> Vec<Diagnostic> {
+    pub(super) fn pin_findings(&self, name: &NamespacedName, policy: &Policy) -> Vec<Finding> {
         let mut findings = Vec::new();
         for state in self.failbacks_of(name, policy) {
             let statuses = state.statuses.iter().filter(|status| state.pins.scope.covers(&status.pin));
@@ -96,7 +96,7 @@ impl<'a> Inspector<'a> {
 
     /// Reports the IDs in `failover.resume` that name no pin. They matter only while a pin is in force: otherwise they
     /// may be left from an earlier failback.
-    fn unmatched_resume_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+    fn unmatched_resume_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Finding> {
         let states = self.failbacks_of(name, policy);
         let in_force = states.iter().find_map(|state| state.pins.in_force())?;
         let statuses = states.iter().flat_map(|state| &state.statuses);
@@ -108,11 +108,11 @@ impl<'a> Inspector<'a> {
         let unmatched = abridged_list(unmatched.into_iter().map(ToString::to_string), ", ");
         let message = format!("{unmatched} ends no pin; the pin in force is {}", in_force.id);
         let help = format!("when the preferred tier has the current data, {}", self.failback_command(name, in_force));
-        let finding = Diagnostic::new(Reason::IneffectiveField, message).field("spec.failover.resume");
+        let finding = Finding::new(Reason::IneffectiveField, message).field("spec.failover.resume");
         Some(finding.with_severity(Severity::Info).help(help))
     }
 
-    fn pin_finding(&self, policy: &NamespacedName, status: &PinStatus) -> Option<Diagnostic> {
+    fn pin_finding(&self, policy: &NamespacedName, status: &PinStatus) -> Option<Finding> {
         let PinStatus { workload, pin, effect, .. } = status;
         let command = self.failback_command(policy, pin);
         let pools = list(&pin.pools);
@@ -126,7 +126,7 @@ impl<'a> Inspector<'a> {
                 policy.namespace,
                 pin.pools.first()?
             );
-            return Some(Diagnostic::new(Reason::PinDisputed, message).with_severity(Severity::Error).help(help));
+            return Some(Finding::new(Reason::PinDisputed, message).with_severity(Severity::Error).help(help));
         }
         match effect {
             PinEffect::Active if self.traffic.failbacks().lacks_pinned_pool(workload) => {
@@ -138,7 +138,7 @@ impl<'a> Inspector<'a> {
                 let message =
                     format!("{workload} has no address: pin {} keeps it on {pools}, where it {state}", pin.id);
                 let help = format!("restore it in {pools}; only if an earlier tier has the current data, {command}");
-                Some(Diagnostic::new(Reason::PinWithoutPool, message).with_severity(Severity::Error).help(help))
+                Some(Finding::new(Reason::PinWithoutPool, message).with_severity(Severity::Error).help(help))
             }
             PinEffect::Active => {
                 let message = format!("the failback is waiting: {workload} {pinned}");
@@ -146,7 +146,7 @@ impl<'a> Inspector<'a> {
                     "when the preferred tier has the current data, {command}; to keep {pools} as the primary, first move \
                      its tier to the front of spec.failover.tiers at every site"
                 );
-                Some(Diagnostic::new(Reason::FailbackWaiting, message).with_severity(Severity::Warning).help(help))
+                Some(Finding::new(Reason::FailbackWaiting, message).with_severity(Severity::Warning).help(help))
             }
             PinEffect::Void => {
                 let message = format!("{workload} {pinned}, which is the first tier now");
@@ -157,14 +157,14 @@ impl<'a> Inspector<'a> {
                     ),
                     None => format!("the pin applies again if the tiers are reordered; to end it, {command}"),
                 };
-                Some(Diagnostic::new(Reason::PinVoid, message).with_severity(Severity::Info).help(help))
+                Some(Finding::new(Reason::PinVoid, message).with_severity(Severity::Info).help(help))
             }
             PinEffect::Refused | PinEffect::Ended => None,
         }
     }
 
     /// Names the DNS names of a pinned workload that still lead to an earlier tier.
-    fn unpinned_finding(&self, state: &WorkloadFailback) -> Option<Diagnostic> {
+    fn unpinned_finding(&self, state: &WorkloadFailback) -> Option<Finding> {
         let pin = state.pins.in_force()?;
         let records = state.unpinned_records.iter().filter_map(|key| self.layer.records().get(key));
         let mut names = records.filter_map(|record| Some(record.claims.first()?.name.to_string())).peekable();
@@ -179,11 +179,11 @@ impl<'a> Inspector<'a> {
             "make sure that {pools} is a member, and that its object has the name and an address in each view; until \
              then, the name leads to an earlier tier"
         );
-        Some(Diagnostic::new(Reason::PinIgnored, message).with_severity(Severity::Warning).help(help))
+        Some(Finding::new(Reason::PinIgnored, message).with_severity(Severity::Warning).help(help))
     }
 
     /// Reports a `failover.pin` that has no effect, unless it is simply old.
-    pub(super) fn ignored_pin_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+    pub(super) fn ignored_pin_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Finding> {
         let request = policy.failover.pin.as_ref()?;
         let newest = self.pins_of(name, policy).iter().map(|status| status.pin.created).max();
         let (why, help) = match newest {
@@ -200,13 +200,12 @@ impl<'a> Inspector<'a> {
                 "correct the name; `mcdns clusters` lists the members",
             ),
         };
-        let finding =
-            Diagnostic::new(Reason::PinIgnored, format!("is ignored, because {why}")).field("spec.failover.pin");
+        let finding = Finding::new(Reason::PinIgnored, format!("is ignored, because {why}")).field("spec.failover.pin");
         Some(finding.with_severity(Severity::Error).help(help))
     }
 
     /// Reports each workload that still exists and has a pin, but no policy.
-    pub(super) fn orphaned_pin_findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(super) fn orphaned_pin_findings(&self) -> impl Iterator<Item = Finding> {
         self.traffic.failbacks().workloads().iter().filter_map(|(workload, state)| {
             state.pins.orphaned_since?;
             let pin = state.pins.in_force()?;
@@ -224,7 +223,7 @@ impl<'a> Inspector<'a> {
             );
             let help = "apply the policy again; to remove it for good, first end its pin";
             Some(
-                Diagnostic::new(Reason::PinWithoutPolicy, message)
+                Finding::new(Reason::PinWithoutPolicy, message)
                     .with_severity(Severity::Error)
                     .help(help)
                     .with_subject(&record),

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, RecordId, RecordKind, Requester, Resource, ResourceKind, Scope,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
     discovery::{SourceKind, UNREADY_ANNOTATION, WEB_PORTS},
     export::Export,
@@ -25,12 +25,12 @@ type BorrowedExport<'a> = Export<&'a [LoadBalancerItem]>;
 impl Inspector<'_> {
     /// Returns a note for each record that keeps a cluster in its answers without a known ready endpoint there,
     /// although another cluster could serve.
-    pub(super) fn failover_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn failover_findings(&self) -> Vec<Finding> {
         let inner = InnerRoutes::new(self.layer.model());
         self.layer.model().workloads().filter_map(|workload| self.failover_finding(workload, &inner)).collect()
     }
 
-    fn failover_finding(&self, workload: Workload<'_>, inner: &InnerRoutes<'_>) -> Option<Diagnostic> {
+    fn failover_finding(&self, workload: Workload<'_>, inner: &InnerRoutes<'_>) -> Option<Finding> {
         let key = &workload.record_id()?;
         // Most Services return here. This check is much cheaper than looking up the effective export in each cluster.
         if matches!(key.requester, Requester::Workload { .. })
@@ -59,7 +59,7 @@ impl Inspector<'_> {
         clusters.dedup();
         let clusters = clusters.join(", ");
         let message = format!("cannot fail over from {clusters} when no Pod is ready there, because {why}");
-        let finding = Diagnostic::new(Reason::CannotFailOver, message)
+        let finding = Finding::new(Reason::CannotFailOver, message)
             .with_severity(Severity::Info)
             .help("if it should, give it a TrafficPolicy with a health check; behind a proxy, use HTTPS, or else HTTP");
         Some(finding.at_origin(workload.object()?.origin.as_ref()).with_subject(key))

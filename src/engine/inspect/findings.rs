@@ -7,7 +7,7 @@ use std::sync::Arc;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ClusterName, ClusterSelection, Object, Origin,
-    check::{Diagnostic, FindingCode, Reason, Severity},
+    check::{Finding, FindingCode, Reason, Severity},
     collections::StableSort as _,
     traffic::{PoolState, WhenNone},
 };
@@ -17,7 +17,7 @@ use crate::{adapters::Workload, layer::RecordState};
 
 impl Inspector<'_> {
     /// Returns all findings, sorted.
-    pub fn diagnose(&self) -> Vec<Diagnostic> {
+    pub fn diagnose(&self) -> Vec<Finding> {
         let mut findings = self.layer.zones().findings.clone();
         findings.extend(self.cluster_findings());
         findings.extend(self.placement_findings());
@@ -45,7 +45,7 @@ impl Inspector<'_> {
             && self.layer.zones().list.is_empty()
         {
             findings.push(
-                Diagnostic::new(FindingCode::EmptyFederation, "there is no cluster, no Domain and no record")
+                Finding::new(FindingCode::EmptyFederation, "there is no cluster, no Domain and no record")
                     .help("put host objects under host/ and the objects of each member under members/<cluster>/"),
             );
         }
@@ -56,7 +56,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the findings that depend on which object owns each name.
-    fn name_findings(&self) -> Vec<Diagnostic> {
+    fn name_findings(&self) -> Vec<Finding> {
         let mut findings = self.name_server_findings();
         findings.extend(self.conflict_findings());
         findings.extend(self.unused_address_findings());
@@ -72,13 +72,13 @@ impl Inspector<'_> {
 
     /// Returns the findings about a record that do not involve other records. If it has no usable target and
     /// `with_wildcards` is set, that finding also names the wildcards that answer instead.
-    pub(super) fn findings_of(&self, state: &RecordState, with_wildcards: bool) -> Vec<Diagnostic> {
+    pub(super) fn findings_of(&self, state: &RecordState, with_wildcards: bool) -> Vec<Finding> {
         let mut findings = state.findings.to_vec();
         if let [only] = &mut findings[..]
             && only.reason == Reason::HostOutsideDomains
             && self.is_requested_host(&state.claimant.key())
         {
-            only.finding.severity = Severity::Warning;
+            only.severity = Severity::Warning;
         }
         if let Some(finding) = self.no_targets_finding(state, with_wildcards) {
             let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
@@ -90,7 +90,7 @@ impl Inspector<'_> {
     /// Rechecks a master file's warning that the target of an MX, SRV or NS record does not exist. The warning is
     /// dropped if the target has addresses or belongs to a workload, and reworded if the workload's name is a CNAME.
     /// Any other finding is returned unchanged.
-    pub fn with_known_target(&self, mut finding: Diagnostic) -> Option<Diagnostic> {
+    pub fn with_known_target(&self, mut finding: Finding) -> Option<Finding> {
         if finding.code != FindingCode::ZoneTarget {
             return Some(finding);
         }
@@ -100,7 +100,7 @@ impl Inspector<'_> {
         let has = |wanted| entry.iter().flat_map(|entry| &entry.rrsets).any(|rrset| rrset.record_type == wanted);
         let is_of_workload = self.owner_of(&target).is_some();
         if is_of_workload && has(RecordType::CNAME) {
-            finding.finding.message = format!("the record points to {target}, which is an alias");
+            finding.message = format!("the record points to {target}, which is an alias");
             return Some(finding.help("point to the name that has the addresses (RFC 2181 section 10.3)"));
         }
         let is_served = is_of_workload || has(RecordType::A) || has(RecordType::AAAA);
@@ -122,12 +122,12 @@ impl Inspector<'_> {
         })
     }
 
-    fn placement_findings(&self) -> Vec<Diagnostic> {
+    fn placement_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for placement in self.layer.model().workloads().filter_map(Workload::placement) {
             for cluster in self.unknown_clusters(placement.clusters) {
                 findings.push(
-                    Diagnostic::new(Reason::NoSuchCluster, format!("there is no cluster {cluster}"))
+                    Finding::new(Reason::NoSuchCluster, format!("there is no cluster {cluster}"))
                         .at_origin(placement.origin)
                         .with_subject(placement.source.clone())
                         .field("spec.placement.clusters"),

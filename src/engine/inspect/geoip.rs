@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use mcdns_answer::clients::GeoTable;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     traffic::Policy,
 };
 
@@ -15,7 +15,7 @@ use crate::layer::ZoneInfo;
 impl Inspector<'_> {
     /// Returns a finding for each policy whose client rules need a country database. Call this only if there is no such
     /// database.
-    pub fn diagnose_missing_countries(&self) -> Vec<Diagnostic> {
+    pub fn diagnose_missing_countries(&self) -> Vec<Finding> {
         let finding = |name: &NamespacedName| {
             let (object, policy) = self.facts.policy_with_object(name)?;
             let subject = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
@@ -25,7 +25,7 @@ impl Inspector<'_> {
     }
 
     /// Warns if a policy chooses among regions by proximity, but the database in use has no coordinates.
-    pub fn diagnose_missing_coordinates(&self, database: Option<&GeoTable>) -> Option<Diagnostic> {
+    pub fn diagnose_missing_coordinates(&self, database: Option<&GeoTable>) -> Option<Finding> {
         if !database?.is_empty() {
             return None;
         }
@@ -35,26 +35,26 @@ impl Inspector<'_> {
             "the database has no coordinates, so spec.proximity of TrafficPolicy {policy} has no effect on clients \
              outside the known networks"
         );
-        let finding = Diagnostic::new(Reason::GeoipWithoutCoordinates, message).with_severity(Severity::Warning);
+        let finding = Finding::new(Reason::GeoipWithoutCoordinates, message).with_severity(Severity::Warning);
         Some(finding.field("clients.geoipDatabase").help("use a city database, such as GeoLite2-City.mmdb"))
     }
 
     /// Returns the finding about a policy at a server that has no database with countries.
-    pub(super) fn missing_countries_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+    pub(super) fn missing_countries_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Finding> {
         let rules = policy.client_rules.iter().enumerate().filter(|(_, rule)| rule.clients.needs_database());
         let (index, rule) = rules.min_by_key(|(_, rule)| !rule.is_strict())?;
         let rule_name = &rule.name;
         let finding = if self.is_answered_only_by_provider(name) {
             let message =
                 format!("only the DNS provider applies rule {rule_name}; this server has no database with countries");
-            Diagnostic::new(Reason::CountriesUnknown, message)
+            Finding::new(Reason::CountriesUnknown, message)
                 .with_severity(Severity::Info)
                 .help("set clients.geoipDatabase only if clients also query mcdns")
         } else {
             let message = format!(
                 "this server has no database with countries, so it cannot tell which clients belong to rule {rule_name}"
             );
-            Diagnostic::new(Reason::CountriesUnknown, message)
+            Finding::new(Reason::CountriesUnknown, message)
                 .with_severity(severity_if_lost(rule))
                 .help("set clients.geoipDatabase to a readable country or city database")
         };

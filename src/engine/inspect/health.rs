@@ -5,7 +5,7 @@
 
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
-    check::{Cause, Diagnostic, Reason, Severity},
+    check::{Cause, Finding, Reason, Severity},
     collections::StableSort as _,
     traffic::{Policy, PoolState, Weights},
 };
@@ -23,7 +23,7 @@ const MAX_NAMED: usize = 5;
 impl Inspector<'_> {
     /// Returns the findings of a running server, including outages, sorted. In contrast, [`Inspector::diagnose`] judges
     /// only the input, so that an outage does not fail `mcdns check`.
-    pub fn problems(&self) -> Vec<Diagnostic> {
+    pub fn problems(&self) -> Vec<Finding> {
         let mut findings = self.diagnose();
         for finding in &mut findings {
             self.grade(finding);
@@ -51,13 +51,13 @@ impl Inspector<'_> {
 
     /// Sets the severity, the precise reason and the cause of a finding about the health of a record. Other findings
     /// stay unchanged. The return value has no meaning; it only allows the use of `?`.
-    fn grade(&self, finding: &mut Diagnostic) -> Option<()> {
+    fn grade(&self, finding: &mut Finding) -> Option<()> {
         use Reason::{AllChecksFailing, AllClustersUnready, CheckFailing, CheckImpossible, HopDown, NoUsableTarget};
         let key = &finding.subject.as_ref().and_then(ObjectRef::record)?;
         match (finding.reason, &finding.cause) {
             (CheckFailing | CheckImpossible, Some(Cause::Cluster(pool))) => {
                 if self.is_cordoned_or_drained(key, pool) {
-                    finding.finding.severity = Severity::Info;
+                    finding.severity = Severity::Info;
                 }
                 finding.cause = self.is_lost(pool).then(|| Cause::Cluster(pool.clone()));
                 return None;
@@ -92,7 +92,7 @@ impl Inspector<'_> {
             other => (other, true),
         };
         if is_error {
-            finding.finding.severity = Severity::Error;
+            finding.severity = Severity::Error;
         }
         let action = match finding.reason {
             Reason::NoReadyEndpoints => "repair its Pods in at least one cluster; ",
@@ -102,12 +102,12 @@ impl Inspector<'_> {
             }
             _ => "",
         };
-        let help = finding.finding.help.take().unwrap_or_else(|| {
+        let help = finding.help.take().unwrap_or_else(|| {
             let workload = format!("{}/{}", key.workload_kind().as_str().to_lowercase(), key.name.name);
             let command = format!("mcdns explain {workload} -n {}", key.name.namespace);
             format!("repair one of its clusters; `{command}` shows the state of each")
         });
-        finding.finding.help = Some(format!("{action}{help}"));
+        finding.help = Some(format!("{action}{help}"));
         // A lost or cordoned cluster must not hide that the workload has failed in another one.
         let own_faults = [PoolState::NoReadyEndpoint, PoolState::HealthCheckFailing, PoolState::HopDown];
         let own =
@@ -117,7 +117,7 @@ impl Inspector<'_> {
         if let Some((pool, fault)) = &own
             && (lost.is_some() || has_cordoned_pool)
         {
-            finding.finding.message = format!("{}; {}", finding.message, fault.brief().about(pool));
+            finding.message = format!("{}; {}", finding.message, fault.brief().about(pool));
         }
         let unread = || if finding.reason == NoUsableTarget { self.unread_cluster(key) } else { None };
         finding.cause = if own.is_some() { None } else { lost.or_else(unread) };
@@ -125,7 +125,7 @@ impl Inspector<'_> {
     }
 
     /// Reports a record that serves, but not with all the pools that it should have.
-    pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Diagnostic> {
+    pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Finding> {
         let policy = self.policy_of(key);
         if state.claimant.is_challenge
             || state.usage.state < NameState::FailedOver
@@ -179,8 +179,8 @@ impl Inspector<'_> {
         };
         let why = causes.iter().filter_map(|pool| Some(pool.fault?.brief().about(&pool.label())));
         let finding =
-            Diagnostic::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
-        Some(Diagnostic { cause: lost_cluster(causes), ..finding })
+            Finding::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
+        Some(Finding { cause: lost_cluster(causes), ..finding })
     }
 
     /// Returns the TrafficPolicy that governs a record.

@@ -4,7 +4,7 @@
 
 use mcdns_model::{
     ClusterName, RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     discovery::HOSTNAME_FIELD,
     traffic::Weights,
 };
@@ -13,7 +13,7 @@ use super::{Inspector, health::abridged_list};
 use crate::store::Lookup;
 
 impl<'a> Inspector<'a> {
-    pub(super) fn missing_hostname_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn missing_hostname_findings(&self) -> Vec<Finding> {
         self.layer.records().keys().filter_map(|key| self.missing_hostname_finding(key)).collect()
     }
 
@@ -26,7 +26,7 @@ impl<'a> Inspector<'a> {
         lacking.filter(|cluster| matches!(workload.export_in(cluster), Lookup::Absent)).collect()
     }
 
-    fn missing_hostname_finding(&self, key: &RecordId) -> Option<Diagnostic> {
+    fn missing_hostname_finding(&self, key: &RecordId) -> Option<Finding> {
         let lacking = self.clusters_without_hostname(key);
         if lacking.is_empty() || self.summary_of(key).is_none() {
             return None;
@@ -45,7 +45,7 @@ impl<'a> Inspector<'a> {
         let clusters = abridged_list(clusters.iter().map(ToString::to_string), ", ");
         let message =
             format!("does not list {} in {clusters}, so the name cannot lead or fail over there", key.host()?);
-        let finding = Diagnostic::new(Reason::HostnameMissing, message).with_severity(severity).help(help);
+        let finding = Finding::new(Reason::HostnameMissing, message).with_severity(severity).help(help);
         Some(finding.field(HOSTNAME_FIELD).at_origin(service.object.origin.as_ref()).with_subject(key))
     }
 

@@ -3,7 +3,7 @@
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     ObjectKey, ResourceKind,
-    check::{Diagnostic, FindingCode, Severity},
+    check::{Finding, FindingCode, Severity},
 };
 
 use super::{Inspector, findings::origin_of};
@@ -19,7 +19,7 @@ pub struct UnaddressedServer {
     /// Whether clients use it, and `serve.advertise` would give it an address.
     pub needs_advertise: bool,
     /// The finding that reports it.
-    pub finding: Diagnostic,
+    pub finding: Finding,
 }
 
 impl Inspector<'_> {
@@ -32,7 +32,7 @@ impl Inspector<'_> {
         servers
     }
 
-    pub(super) fn name_server_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn name_server_findings(&self) -> Vec<Finding> {
         self.unaddressed_servers().into_iter().map(|server| server.finding).collect()
     }
 
@@ -57,7 +57,7 @@ impl Inspector<'_> {
         };
         let key = ObjectKey::host(ResourceKind::Domain, &self.facts.options().system_namespace, &domain.name);
         let message = format!("the name server {name} of {} has no address", zone.apex);
-        let finding = Diagnostic::new(FindingCode::ZoneTarget, message)
+        let finding = Finding::new(FindingCode::ZoneTarget, message)
             .with_severity(if is_unused { Severity::Info } else { Severity::Warning })
             .at_origin(origin_of(self.layer.model().domains.get(&key.namespaced_name())))
             .with_subject(key)

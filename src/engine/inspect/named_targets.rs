@@ -3,7 +3,7 @@
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
 };
 
 use super::{Inspector, health::abridged_list};
@@ -25,14 +25,14 @@ impl<'a> Inspector<'a> {
     }
 
     /// Notes the written targets that publishers get as addresses, where an edit of the workload could change that.
-    pub(super) fn named_target_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn named_target_findings(&self) -> Vec<Finding> {
         let with_targets = self.layer.records().iter().filter(|(_, state)| state.named_target.is_some());
         let names = with_targets.filter_map(|(key, state)| Some((key, &state.claims.first()?.name)));
         let owned = names.filter(|(key, name)| self.owner_of(name).as_ref() == Some(*key));
         owned.filter_map(|(key, name)| Some(self.about(key, self.named_target_finding(key, name)?))).collect()
     }
 
-    fn named_target_finding(&self, key: &RecordId, name: &OwnerName) -> Option<Diagnostic> {
+    fn named_target_finding(&self, key: &RecordId, name: &OwnerName) -> Option<Finding> {
         // Each record set is meant to have its own target.
         let has_record_sets = !self.layer.model().workload(key)?.record_sets().is_empty();
         let (message, help) = match self.cname_at(key, name)?.err()? {
@@ -46,7 +46,7 @@ impl<'a> Inspector<'a> {
             ),
             NoCname::TargetsDiffer(_) | NoCname::NotAlone | NoCname::OwnName | NoCname::Withdrawn => return None,
         };
-        Some(Diagnostic::new(Reason::TargetResolved, message).with_severity(Severity::Info).help(help))
+        Some(Finding::new(Reason::TargetResolved, message).with_severity(Severity::Info).help(help))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, WorkloadKind,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     discovery::UNREADY_ANNOTATION,
     steering::Terms,
     traffic::{PoolState, WhenNone},
@@ -17,7 +17,7 @@ const MAX_COMMANDS: usize = 5;
 impl Inspector<'_> {
     /// Returns the finding of a record without a usable target, unless another finding has the reason. With
     /// `with_wildcards`, it also names the wildcards that answer instead.
-    pub(super) fn no_targets_finding(&self, state: &RecordState, with_wildcards: bool) -> Option<Diagnostic> {
+    pub(super) fn no_targets_finding(&self, state: &RecordState, with_wildcards: bool) -> Option<Finding> {
         let why = state.no_targets.as_deref()?;
         let key = state.claimant.key();
         // A pin and a Service of the wrong type have their own findings. But a name that was served must have an error.
@@ -31,12 +31,12 @@ impl Inspector<'_> {
         } else if let Some(clusters) = self.clusters_if_unmatched(&key) {
             self.unmatched_finding(&key, &clusters)
         } else {
-            Diagnostic::new(Reason::NoUsableTarget, why).help(self.general_help(&key, state))
+            Finding::new(Reason::NoUsableTarget, why).help(self.general_help(&key, state))
         };
         if with_wildcards {
             let names = state.claims().iter().map(|claim| &claim.name);
             let covered = names.filter_map(|name| Some(format!("; {} answers for {name}", self.wildcard_over(name)?)));
-            finding.finding.message.extend(covered);
+            finding.message.extend(covered);
         }
         Some(finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key))
     }
@@ -50,11 +50,11 @@ impl Inspector<'_> {
         is_unmatched.then(|| placed().map(|one| one.name().clone()).collect())
     }
 
-    fn unmatched_finding(&self, key: &RecordId, clusters: &[ClusterName]) -> Diagnostic {
+    fn unmatched_finding(&self, key: &RecordId, clusters: &[ClusterName]) -> Finding {
         let kind = key.workload_kind().as_str();
         let selector = self.facts.member_selector();
         if selector.requirements.is_empty() {
-            let finding = Diagnostic::new(Reason::NoUsableTarget, format!("no cluster has the {kind}"));
+            let finding = Finding::new(Reason::NoUsableTarget, format!("no cluster has the {kind}"));
             return finding.help(format!("create the {kind} {} in a member", key.name));
         }
         let message = format!("no cluster has the {kind} with the label {}", selector.to_query());
@@ -65,7 +65,7 @@ impl Inspector<'_> {
             clusters.iter().take(MAX_COMMANDS).map(|cluster| format!("`kubectl --context {cluster} {arguments}`"));
         let commands = commands.collect::<Vec<_>>().join(", ");
         let others = if clusters.len() > MAX_COMMANDS { ", and likewise in the others" } else { "" };
-        Diagnostic::new(Reason::NoUsableTarget, message)
+        Finding::new(Reason::NoUsableTarget, message)
             .help(format!("label it in each cluster that has it: run {commands}{others}"))
     }
 
@@ -103,12 +103,12 @@ fn only_state(record: &RecordState, state: PoolState) -> Option<&ClusterName> {
     present.all(|pool| pool.fault == Some(state)).then_some(first)
 }
 
-fn pending_finding(key: &RecordId, cluster: &ClusterName, terms: Terms) -> Diagnostic {
+fn pending_finding(key: &RecordId, cluster: &ClusterName, terms: Terms) -> Finding {
     let message = format!("no cluster has a usable target: {}", PoolState::AddressPending.wording(terms).alone());
     let kind = key.workload_kind();
     let may_have_other_type = terms == Terms::RecordObject && kind == WorkloadKind::Service;
     let advice = if may_have_other_type { "the Service needs the type LoadBalancer; " } else { "" };
-    Diagnostic::new(Reason::NoUsableTarget, message).help(format!(
+    Finding::new(Reason::NoUsableTarget, message).help(format!(
         "{advice}if this lasts, `kubectl --context {cluster} describe {} {} -n {}` shows why it gets no address",
         kind.as_str().to_lowercase(),
         key.name.name,

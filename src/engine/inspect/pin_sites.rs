@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
     site::SiteName,
     traffic::{
@@ -36,7 +36,7 @@ impl Inspector<'_> {
     }
 
     /// Returns a warning for each pin in a zone that the zone's publishing site has not confirmed.
-    pub fn pins_unconfirmed_by_publisher(&self, site: &SiteName, zone: &OwnerName) -> Vec<Diagnostic> {
+    pub fn pins_unconfirmed_by_publisher(&self, site: &SiteName, zone: &OwnerName) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (workload, state) in self.traffic.failbacks().workloads() {
             let Some(pin) = state.pins.in_force() else { continue };
@@ -82,7 +82,7 @@ impl Inspector<'_> {
 }
 
 /// Names the sites and publishers that have not confirmed the pin of a workload.
-pub(super) fn unconfirmed_finding(state: &WorkloadFailback) -> Option<Diagnostic> {
+pub(super) fn unconfirmed_finding(state: &WorkloadFailback) -> Option<Finding> {
     if state.unconfirmed_by.is_empty() {
         return None;
     }
@@ -90,8 +90,8 @@ pub(super) fn unconfirmed_finding(state: &WorkloadFailback) -> Option<Diagnostic
     Some(unconfirmed(format!("pin {} is not confirmed by {}", pin.id, describe_sites(&state.unconfirmed_by))))
 }
 
-fn unconfirmed(message: String) -> Diagnostic {
-    Diagnostic::new(Reason::PinUnconfirmed, message).with_severity(Severity::Warning).help(UNCONFIRMED_HELP)
+fn unconfirmed(message: String) -> Finding {
+    Finding::new(Reason::PinUnconfirmed, message).with_severity(Severity::Warning).help(UNCONFIRMED_HELP)
 }
 
 /// Returns a text such as `site ohio (publisher route53), site paris`.

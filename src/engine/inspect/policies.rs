@@ -8,7 +8,7 @@ use std::{cell::OnceCell, collections::BTreeSet, sync::Arc};
 use mcdns_dns::Ttl;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadRef,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{Family, Policy, PolicyStatus, RecordHealth},
 };
@@ -150,7 +150,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the findings about all policies.
-    pub(super) fn policy_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn policy_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         let unread = UnreadWorkloads::new();
         for name in self.traffic.policy_names() {
@@ -165,7 +165,7 @@ impl Inspector<'_> {
 
     /// Warns if clients would cache an address for long after it has failed its check. Every field of the policy is in
     /// effect then, so no condition reports this.
-    fn ttl_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Diagnostic> {
+    fn ttl_finding(&self, name: &NamespacedName, policy: &Policy) -> Option<Finding> {
         policy.health_check.as_ref()?;
         let ttl_of = |record: &RecordId| {
             self.layer.records().get(record)?.wanted.iter().find_map(|(_, wanted)| match wanted {
@@ -178,7 +178,7 @@ impl Inspector<'_> {
         (ttl > MAX_CHECKED_TTL).then(|| {
             let message =
                 format!("clients keep an address of {record} for up to {ttl} s after it fails its health check");
-            let finding = Diagnostic::new(Reason::TtlDefeatsCheck, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::TtlDefeatsCheck, message).with_severity(Severity::Warning);
             finding.field("spec.ttl").help(format!("set it to {MAX_CHECKED_TTL} or less; 10 suits most checks"))
         })
     }
@@ -190,9 +190,8 @@ impl Inspector<'_> {
         target: &RecordId,
         field: &str,
         unread: &UnreadWorkloads,
-    ) -> Vec<(&'static str, Diagnostic)> {
-        let warning =
-            |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Warning);
+    ) -> Vec<(&'static str, Finding)> {
+        let warning = |reason: Reason, message: String| Finding::new(reason, message).with_severity(Severity::Warning);
         let mut findings = Vec::new();
         let records = self.records_of_target(target);
         let list_unread = || self.facts.unread_workloads().map(|one| RecordId::of_workload(&one, None)).collect_btree();
@@ -216,7 +215,7 @@ impl Inspector<'_> {
         for (record, state) in records.iter().filter_map(|key| self.layer.records().get_key_value(key)) {
             if let Some(winner) = self.traffic.governing_policy(record).filter(|winner| *winner != name) {
                 let message = format!("{record} is governed by TrafficPolicy {winner}");
-                let finding = Diagnostic::new(Reason::PolicyConflict, message).field(field);
+                let finding = Finding::new(Reason::PolicyConflict, message).field(field);
                 let finding = finding.help("the oldest policy wins; remove the record from one of them");
                 // If the losing policy is deleted and only the deletion guard keeps it, there is nothing to fix.
                 let key = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
@@ -264,7 +263,7 @@ impl Inspector<'_> {
         name: &NamespacedName,
         policy: &Policy,
         unread: &UnreadWorkloads,
-    ) -> Vec<(&'static str, Diagnostic)> {
+    ) -> Vec<(&'static str, Finding)> {
         let targets = policy.targets.iter().enumerate();
         let mut findings: Vec<_> = targets
             .flat_map(|(index, target)| {
@@ -278,13 +277,13 @@ impl Inspector<'_> {
             let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
             if self.facts.clusters().states.contains_key(&target.name) {
                 let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);
-                let finding = Diagnostic::new(Reason::ExternalTargetShadowed, message).field(field("name"));
+                let finding = Finding::new(Reason::ExternalTargetShadowed, message).field(field("name"));
                 findings.push(("TargetLeftOut", finding.help("choose another name")));
             }
             let loopback = self.layer.context().evaluator().loopback();
             for address in target.addresses.iter().filter(|one| loopback.usable(**one).is_none()) {
                 let message = format!("{address} is a loopback, unspecified or multicast address");
-                let finding = Diagnostic::new(Reason::UnusableTarget, message).field(field("addresses"));
+                let finding = Finding::new(Reason::UnusableTarget, message).field(field("addresses"));
                 findings.push(("TargetLeftOut", finding.help("use an address that clients can reach")));
             }
         }

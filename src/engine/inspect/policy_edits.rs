@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     ClusterName, LabelOperator, LabelSelector, RecordId,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{CollectBTree as _, SortedSet},
     health::Health,
     level_label,
@@ -68,7 +68,7 @@ struct Pools<'a> {
 impl Inspector<'_> {
     /// Returns the error for an edit of a policy that must be refused. `are_read` says whether all sources have been
     /// read. If it is false, any cluster or workload may exist.
-    pub fn refusal_of_edit(&self, before: &Policy, after: &Policy, are_read: bool) -> Option<Diagnostic> {
+    pub fn refusal_of_edit(&self, before: &Policy, after: &Policy, are_read: bool) -> Option<Finding> {
         let edit = Edit { inspector: *self, before, after, may_lack_clusters: self.may_lack_clusters(are_read) };
         edit.refusal_of_reference().or_else(|| edit.refusal_of_rule())
     }
@@ -80,7 +80,7 @@ impl Inspector<'_> {
 }
 
 impl<'a> Edit<'a> {
-    fn refusal_of_reference(&self) -> Option<Diagnostic> {
+    fn refusal_of_reference(&self) -> Option<Finding> {
         let mut added = self.added_references();
         if added.is_empty() {
             return None;
@@ -94,12 +94,12 @@ impl<'a> Edit<'a> {
             "correct the reference, or add it in a separate edit if it is intended; {}",
             known.suggest(unmatched.referent)
         );
-        Some(Diagnostic::new(Reason::UnknownReplacement, message).field(unmatched.field()).help(help))
+        Some(Finding::new(Reason::UnknownReplacement, message).field(unmatched.field()).help(help))
     }
 
     /// Returns the error for a client rule that selects no pool of the policy's records, if the rule is new, has
     /// another `to`, or has changed to `whenDown: Stay`.
-    fn refusal_of_rule(&self) -> Option<Diagnostic> {
+    fn refusal_of_rule(&self) -> Option<Finding> {
         let is_added = |rule: &ClientRule| {
             let old = self.before.client_rules.iter().find(|old| old.name == rule.name);
             old.is_none_or(|old| old.to != rule.to || rule.is_strict() && !old.is_strict())
@@ -123,9 +123,7 @@ impl<'a> Edit<'a> {
         let message = format!("rule {} selects no pool of the policy's workloads", rule.name);
         let help = "correct it, or deploy the workload there first; the edit takes effect once the rule selects a pool";
         Some(
-            Diagnostic::new(Reason::UnknownReplacement, message)
-                .field(format!("spec.clientRules[{index}].to"))
-                .help(help),
+            Finding::new(Reason::UnknownReplacement, message).field(format!("spec.clientRules[{index}].to")).help(help),
         )
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, LabelSelector, RecordId,
-    check::{Diagnostic, Reason, shorten, suggestion},
+    check::{Finding, Reason, shorten, suggestion},
     collections::{CollectBTree as _, SortedSet},
     report::UnknownList,
     traffic::{Policy, Tier, Weights},
@@ -54,7 +54,7 @@ pub(super) struct KnownNames<'a> {
 
 impl Inspector<'_> {
     /// Returns a finding for each reference to pools that has no match, with the reason of its condition.
-    pub(super) fn unmatched_references(&self, policy: &Policy) -> Vec<(&'static str, Diagnostic)> {
+    pub(super) fn unmatched_references(&self, policy: &Policy) -> Vec<(&'static str, Finding)> {
         let known = self.known_names(policy);
         let mut findings = Vec::new();
         for unknown in references(policy).filter(|one| !known.contains(one.referent)) {
@@ -71,10 +71,8 @@ impl Inspector<'_> {
             } else {
                 "correct or remove it".to_owned()
             };
-            findings.push((
-                condition,
-                Diagnostic::new(reason, unknown.describe_unknown()).field(unknown.field()).help(help),
-            ));
+            findings
+                .push((condition, Finding::new(reason, unknown.describe_unknown()).field(unknown.field()).help(help)));
         }
         findings
     }

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedSet,
     discovery::{Annotated, RoutingKind},
 };
@@ -12,7 +12,7 @@ use crate::{adapters::Workload, store::Exported};
 
 impl Inspector<'_> {
     /// Reports the routing annotations that have no effect, or less than their author may expect.
-    pub(super) fn record_set_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn record_set_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for key in self.layer.records().keys().filter(|key| key.host().is_some()) {
             let Some(workload) = self.layer.model().workload(key) else { continue };
@@ -27,7 +27,7 @@ impl Inspector<'_> {
     }
 
     /// Reports each location for which no healthy record set answers at Route 53.
-    pub(super) fn unserved_location_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn unserved_location_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (key, state) in self.layer.records().iter().filter(|(_, state)| !state.usage.unserved().is_empty()) {
             let mut names = state.claims.iter().map(|claim| &claim.name);
@@ -38,14 +38,14 @@ impl Inspector<'_> {
         findings
     }
 
-    fn ineffective_annotations(&self, key: &RecordId, workload: Workload<'_>) -> Option<Diagnostic> {
+    fn ineffective_annotations(&self, key: &RecordId, workload: Workload<'_>) -> Option<Finding> {
         workload.stored_exports().find_map(|one| one.export.annotated.record_set())?;
         let host = key.host()?;
         let lead = workload.shared_host().map_or(key, |shared| &shared.lead);
         if let Some(policy) = self.layer.context().steering_policy(lead) {
             let message =
                 format!("the routing annotations have no effect at {host}, because TrafficPolicy {policy} steers it");
-            let finding = Diagnostic::new(Reason::IgnoredAnnotation, message).with_severity(Severity::Info);
+            let finding = Finding::new(Reason::IgnoredAnnotation, message).with_severity(Severity::Info);
             return Some(finding.help("to use them, set only ttl, readiness and healthCheck in the policy"));
         }
         let unreported = workload.contributing_exports().filter(|one| one.export.annotated == Annotated::Unreported);
@@ -53,13 +53,13 @@ impl Inspector<'_> {
         let message = format!(
             "the routing annotations have no effect at {host}, because an older mcdns reports {clusters} without them"
         );
-        let finding = Diagnostic::new(Reason::RoutingUnreported, message).with_severity(Severity::Warning);
+        let finding = Finding::new(Reason::RoutingUnreported, message).with_severity(Severity::Warning);
         Some(finding.help("upgrade the site or agent that reads that cluster"))
     }
 }
 
 /// Warns of the objects of a record that ask for another kind of routing than the host name has.
-fn differing_kind(key: &RecordId, workload: Workload<'_>) -> Option<Diagnostic> {
+fn differing_kind(key: &RecordId, workload: Workload<'_>) -> Option<Finding> {
     let sets = workload.record_sets();
     let is_own = |exported: &&Exported| workload.stored_exports().any(|own| own.key == exported.key);
     let differing = sets.iter().filter(|one| one.set.rank > 0).map(|one| &one.exported);
@@ -76,12 +76,12 @@ fn differing_kind(key: &RecordId, workload: Workload<'_>) -> Option<Diagnostic> 
         deciding.exported.key.name,
         deciding.cluster()
     );
-    let finding = Diagnostic::new(Reason::RoutingDiffers, message).with_severity(Severity::Warning);
+    let finding = Finding::new(Reason::RoutingDiffers, message).with_severity(Severity::Warning);
     Some(finding.help("give all objects of the name a set-identifier and the same kind of routing annotation, or none"))
 }
 
 /// Notes, once for each host name, a kind of routing that mcdns's own answers do not follow.
-fn route53_only(key: &RecordId, workload: Workload<'_>) -> Option<Diagnostic> {
+fn route53_only(key: &RecordId, workload: Workload<'_>) -> Option<Finding> {
     let kind = workload.record_sets().iter().find(|one| one.set.rank == 0)?.set.kind()?;
     if matches!(kind, RoutingKind::Weighted | RoutingKind::Failover) || workload.shared_host()?.lead != *key {
         return None;
@@ -91,7 +91,7 @@ fn route53_only(key: &RecordId, workload: Workload<'_>) -> Option<Diagnostic> {
         kind.as_str(),
         key.host()?
     );
-    Some(Diagnostic::new(Reason::Route53Only, message).with_severity(Severity::Info))
+    Some(Finding::new(Reason::Route53Only, message).with_severity(Severity::Info))
 }
 
 /// Returns `None` if there is no export.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, RecordId,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
 };
 
@@ -38,7 +38,7 @@ impl<'a> Inspector<'a> {
     }
 
     /// Reports the objects that share a host, but have ready addresses that are not published there.
-    pub(super) fn unused_address_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn unused_address_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (name, shared) in self.served_shared_hosts() {
             for (key, unused) in shared.members.iter().filter(|(key, _)| self.layer.is_present(key)) {
@@ -55,14 +55,14 @@ impl<'a> Inspector<'a> {
     }
 
     /// Reports the public objects that have lost their addresses, and still keep private ones out of their hosts.
-    pub(super) fn lost_public_address_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn lost_public_address_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (name, shared) in self.served_shared_hosts() {
             let Some(key) = &shared.lost_public_supplier else { continue };
             let message = format!(
                 "this object has lost its public addresses in every cluster, and private ones do not replace them at {name}"
             );
-            let finding = Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(
+            let finding = Finding::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(
                 "restore its load balancer; if the host is now internal, delete this object where it has no address",
             );
             findings.push(self.about(key, finding));
@@ -72,7 +72,7 @@ impl<'a> Inspector<'a> {
 
     /// Reports each namespace that has no ready Pod in a cluster that stays in the answer for a shared host, because
     /// another namespace has ready Pods there.
-    pub(super) fn hidden_outage_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn hidden_outage_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (name, shared) in self.served_shared_hosts() {
             let namespaces = self.backends_by_namespace(shared);
@@ -116,14 +116,14 @@ impl<'a> Inspector<'a> {
     }
 
     /// Makes a record the subject of a finding.
-    pub(super) fn about(&self, key: &RecordId, finding: Diagnostic) -> Diagnostic {
+    pub(super) fn about(&self, key: &RecordId, finding: Finding) -> Finding {
         finding.at_origin(origin_of(self.facts.record_object(key))).with_subject(key)
     }
 }
 
 impl NamespaceBackends<'_> {
     /// Describes what is down, given the clusters that are `used` in the answer.
-    fn outage(&self, name: &OwnerName, holder: &str, used: &[&ClusterName]) -> Option<Diagnostic> {
+    fn outage(&self, name: &OwnerName, holder: &str, used: &[&ClusterName]) -> Option<Finding> {
         if self.ready.is_empty() {
             let (reason, severity, what) = if self.has_pods {
                 (Reason::NoReadyEndpoints, Severity::Error, "no endpoint is ready in any cluster")
@@ -131,7 +131,7 @@ impl NamespaceBackends<'_> {
                 (Reason::ScaledToZero, Severity::Warning, "its backends have no Pod in any cluster")
             };
             let message = format!("{what}; {name} now follows the ready Pods of another namespace");
-            let finding = Diagnostic::new(reason, message).with_severity(severity);
+            let finding = Finding::new(reason, message).with_severity(severity);
             return Some(finding.help("check the Pods of its backend Services"));
         }
         let lacking: Vec<&str> = used.iter().filter(|one| !self.ready.contains(*one)).map(|one| &***one).collect();
@@ -141,13 +141,13 @@ impl NamespaceBackends<'_> {
         let message = format!("{name} leads to {}, where this namespace has no ready Pod", lacking.join(", "));
         let help =
             format!("the host follows the Pods of namespace {holder} first; run Pods there, or use another host");
-        Some(Diagnostic::new(Reason::PoolDown, message).with_severity(Severity::Warning).help(help))
+        Some(Finding::new(Reason::PoolDown, message).with_severity(Severity::Warning).help(help))
     }
 }
 
-fn unused_addresses(name: &OwnerName, shared: &SharedHost, why: UnusedAddresses, clusters: &str) -> Diagnostic {
+fn unused_addresses(name: &OwnerName, shared: &SharedHost, why: UnusedAddresses, clusters: &str) -> Finding {
     let message = format!("{name} is shared, and does not get the addresses of this object in {clusters}");
-    let finding = Diagnostic::new(Reason::NameClaimed, message);
+    let finding = Finding::new(Reason::NameClaimed, message);
     match why {
         UnusedAddresses::OfGuest => finding.help(format!(
             "the addresses come from namespace {}; give this object the same load balancer and target there",
@@ -168,9 +168,9 @@ fn unused_addresses(name: &OwnerName, shared: &SharedHost, why: UnusedAddresses,
     }
 }
 
-fn private_addresses(name: &OwnerName, clusters: &str) -> Diagnostic {
+fn private_addresses(name: &OwnerName, clusters: &str) -> Finding {
     let message = format!("{name} is public, and does not get the private addresses of this object in {clusters}");
     let help = "a private address never joins a public one; correct the wrong load balancer, or choose each client's \
                 addresses with serve.views; a view with `addresses: [private, public]` has both";
-    Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help)
+    Finding::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help)
 }

@@ -159,7 +159,7 @@ impl Inspector<'_> {
     /// Describes the pools that are down or missing. It includes drained pools, although they cause no finding.
     fn unavailable_pools(&self, workload: Workload<'_>) -> Option<String> {
         let (key, state) = self.layer.records().get_key_value(&workload.record_id()?)?;
-        self.redundancy_finding(key, state).map(|one| one.finding.message).or_else(|| {
+        self.redundancy_finding(key, state).map(|one| one.message).or_else(|| {
             let mut pools = state.usage.pools_by_set().iter();
             let pool =
                 pools.find(|pool| pool.is_down && !pool.can_answer || pool.fault == Some(PoolState::AwaitsFailback))?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Object, ObjectKey, ResourceKind, Scope,
-    check::{Diagnostic, Reason, Severity, shorten, suggestion},
+    check::{Finding, Reason, Severity, shorten, suggestion},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::Terms,
     traffic::PoolState,
@@ -25,14 +25,14 @@ impl Inspector<'_> {
     }
 
     /// Collects findings from each served view. A finding that applies to only some views names its view.
-    pub(super) fn served_findings(&self, find: impl Fn(&Self) -> Vec<Diagnostic>) -> Vec<Diagnostic> {
+    pub(super) fn served_findings(&self, find: impl Fn(&Self) -> Vec<Finding>) -> Vec<Finding> {
         let by_view: Vec<SortedSet<_>> =
             self.served().map(|inspector| find(&inspector).into_iter().collect()).collect();
         let mut all = Vec::new();
         for (inspector, findings) in self.served().zip(&by_view) {
             for mut one in findings.iter().cloned() {
                 if !by_view.iter().all(|others| others.contains(&one)) {
-                    one.finding.message = inspector.with_view_name(one.finding.message);
+                    one.message = inspector.with_view_name(one.message);
                 }
                 all.push(one);
             }
@@ -41,7 +41,7 @@ impl Inspector<'_> {
     }
 
     /// Returns the findings about views and their annotation.
-    pub(super) fn view_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn view_findings(&self) -> Vec<Finding> {
         if self.views().is_empty() {
             // An agent only reports the annotation to its servers.
             return if self.layer.model().reported.is_agent() { Vec::new() } else { self.unknown_view_findings() };
@@ -59,7 +59,7 @@ impl Inspector<'_> {
         let inspectors: Vec<_> = self.each_view().collect();
         let hidden = |message: String| {
             let help = format!("compare its addresses and its annotation {VIEW_ANNOTATION} with serve.views");
-            Diagnostic::new(Reason::NotInAnyView, message).with_severity(Severity::Warning).help(help)
+            Finding::new(Reason::NotInAnyView, message).with_severity(Severity::Warning).help(help)
         };
         for (key, state) in self.layer.records() {
             if state.has_address() && !inspectors.iter().any(|inspector| inspector.layer.is_present(key)) {
@@ -80,7 +80,7 @@ impl Inspector<'_> {
         findings
     }
 
-    fn unknown_view_findings(&self) -> Vec<Diagnostic> {
+    fn unknown_view_findings(&self) -> Vec<Finding> {
         let mut annotated: SortedMap<ObjectKey, (&Object, &ViewNames)> = SortedMap::new();
         for one in self.layer.model().workloads().flat_map(Workload::stored_exports) {
             annotated.extend(one.export.views.as_ref().map(|views| (one.key.clone(), (&*one.object, views))));
@@ -115,7 +115,7 @@ impl Inspector<'_> {
 
     /// Reports each Service or Ingress in a member whose view annotation differs from that of its record object. Only
     /// the annotation on the record object applies, because a host-only server cannot read members.
-    fn member_annotation_findings(&self) -> impl Iterator<Item = Diagnostic> {
+    fn member_annotation_findings(&self) -> impl Iterator<Item = Finding> {
         let services = self.layer.model().services.iter().flat_map(|(name, facts)| {
             let members = facts.shards.iter().filter_map(|(cluster, shard)| Some((cluster, shard.service.as_ref()?)));
             members.map(move |member| (ResourceKind::Service, name, &facts.record, member))
@@ -173,7 +173,7 @@ impl Inspector<'_> {
     }
 }
 
-fn at_annotation(reason: Reason, message: String, key: ObjectKey, object: &Object) -> Diagnostic {
-    let finding = Diagnostic::new(reason, message).field(format!("metadata.annotations[{VIEW_ANNOTATION}]"));
+fn at_annotation(reason: Reason, message: String, key: ObjectKey, object: &Object) -> Finding {
+    let finding = Finding::new(reason, message).field(format!("metadata.annotations[{VIEW_ANNOTATION}]"));
     finding.at_origin(object.origin.as_ref()).with_subject(key)
 }

@@ -6,7 +6,7 @@
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
 };
 
@@ -14,7 +14,7 @@ use super::Inspector;
 
 impl Inspector<'_> {
     /// Returns a finding for each empty non-terminal that a host creates and that hides a discovered wildcard.
-    pub(super) fn wildcard_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn wildcard_findings(&self) -> Vec<Finding> {
         let hosts = || {
             let records = self.layer.records().iter().filter(|(_, state)| state.globals.is_empty());
             records.flat_map(|(key, state)| state.names_with_addresses().map(move |name| (key, name)))
@@ -38,7 +38,7 @@ impl Inspector<'_> {
         }
         let findings = hidden.into_iter().map(|(name, (host, (key, wildcard)))| {
             let message = format!("{wildcard} does not answer at or below {name}, because {host} exists");
-            let finding = Diagnostic::new(Reason::WildcardHidden, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::WildcardHidden, message).with_severity(Severity::Warning);
             let origin = self.facts.record_object(key).and_then(|object| object.origin.as_ref());
             finding.at_origin(origin).help(format!("add the hosts {name} and *.{name}")).with_subject(key)
         });

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, Timestamp,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{SortedMap, SortedSet},
     turns::in_turns,
 };
@@ -95,7 +95,7 @@ impl DenyingEdits {
     }
 
     /// Returns one finding for each Domain that still denies such names.
-    pub(crate) fn findings(&self, layers: &[LayerReader<'_>], facts: &Facts) -> Vec<Diagnostic> {
+    pub(crate) fn findings(&self, layers: &[LayerReader<'_>], facts: &Facts) -> Vec<Finding> {
         let mut by_domain: SortedMap<&str, SortedSet<_>> = SortedMap::new();
         for edit in &self.0 {
             for one in edit.names.iter().filter(|one| edit.denies(one, layers)) {
@@ -166,14 +166,14 @@ impl<'a> LayerReader<'a> {
 }
 
 /// Builds the finding for a Domain from pairs of namespace and denied name.
-fn finding(domain: &str, names: &SortedSet<(&Arc<str>, &OwnerName)>) -> Diagnostic {
+fn finding(domain: &str, names: &SortedSet<(&Arc<str>, &OwnerName)>) -> Finding {
     let first = in_turns(names, |(namespace, _)| Arc::clone(namespace)).take(MAX_LISTED);
     let mut listed: Vec<_> = first.map(|(namespace, name)| format!("{name} (namespace {namespace})")).collect();
     if names.len() > MAX_LISTED {
         listed.push(format!("and {} more", names.len() - MAX_LISTED));
     }
     let message = format!("an edit of Domain {domain} denies names that were served: {}", listed.join(", "));
-    Diagnostic::new(Reason::EditDeniesNames, message).help(
+    Finding::new(Reason::EditDeniesNames, message).help(
         "undo the edit, or admit the names again; `mcdns findings` shows what each object needs. If you meant to \
          remove them, this error ends an hour after the edit",
     )

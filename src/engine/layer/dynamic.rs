@@ -7,7 +7,7 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::CollectBTree as _,
 };
 
@@ -111,11 +111,11 @@ impl<'a> LayerReader<'a> {
         self.dynamic_reports(name).into_iter().map(|(_, text)| text)
     }
 
-    pub(crate) fn dynamic_findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn dynamic_findings(&self) -> impl Iterator<Item = Finding> {
         let reports = self.dynamic.names().flat_map(|name| self.dynamic_reports(name));
         let help = "delete it with another update, or remove what hides it";
         reports
             .filter(|(is_served, _)| !is_served)
-            .map(move |(_, text)| Diagnostic::new(FindingCode::DynamicHidden, text).help(help))
+            .map(move |(_, text)| Finding::new(FindingCode::DynamicHidden, text).help(help))
     }
 }

@@ -2,7 +2,7 @@
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, FindingCode, Reason, Severity, mistakes::host_correction, shorten},
+    check::{Finding, FindingCode, Reason, Severity, mistakes::host_correction, shorten},
     collections::StableSort as _,
     discovery::SourceKind,
     steering::{TargetProblem, Terms},
@@ -27,9 +27,9 @@ impl Context<'_> {
         workload: Workload<'_>,
         claim: &NameClaim<'_>,
         computed: &ComputedRecord,
-    ) -> (Box<[Diagnostic]>, Option<Box<str>>) {
-        let locate = |finding: Diagnostic| finding.with_subject(claim.source.clone()).at_origin(claim.origin);
-        let about = |reason, message: String| locate(Diagnostic::new(reason, message));
+    ) -> (Box<[Finding]>, Option<Box<str>>) {
+        let locate = |finding: Finding| finding.with_subject(claim.source.clone()).at_origin(claim.origin);
+        let about = |reason, message: String| locate(Finding::new(reason, message));
         if let Some(finding) = self.outside_domains(claim, computed) {
             return (Box::new([locate(finding)]), None);
         }
@@ -50,7 +50,7 @@ impl Context<'_> {
             .chain(self.evaluator().unusable_outside_pools(workload))
             .chain(self.replacement_findings(workload.record_id().as_ref()))
             .chain(self.hop_findings(workload, computed));
-        let mut findings: Vec<Diagnostic> =
+        let mut findings: Vec<Finding> =
             refusals.chain(too_large).chain(probes).chain(self.name_advice(claim, computed)).map(locate).collect();
         if !claim.follows {
             findings.extend(self.mixed_address_finding(computed).map(locate));
@@ -112,7 +112,7 @@ impl Context<'_> {
 
     /// Returns the only finding of a discovered host name that is in the zone of no Domain. Members often have many
     /// host names that mcdns is not meant to publish.
-    fn outside_domains(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Option<Diagnostic> {
+    fn outside_domains(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Option<Finding> {
         let (Names::Hosts([host]), [omitted], true) = (claim.names, &computed.omitted[..], claim.rules.needs_domain)
         else {
             return None;
@@ -135,7 +135,7 @@ impl Context<'_> {
     }
 
     /// Warnings about names of a record that are not answered here, or are probably not the intended ones.
-    fn name_advice(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
+    fn name_advice(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Vec<Finding> {
         let advice = |name| {
             let finding = self.zones.advice(name)?.with_dns_name(name);
             Some(match computed.wanted.get(name) {
@@ -145,12 +145,12 @@ impl Context<'_> {
                 _ => finding.field(claim.names_field),
             })
         };
-        let mut findings: Vec<Diagnostic> = computed.explicit_names().filter_map(advice).collect();
+        let mut findings: Vec<Finding> = computed.explicit_names().filter_map(advice).collect();
         if let (Some(template), Some((global, apex))) = (claim.names.template(), computed.globals.first())
             && apex.label_count() > 1
             && OwnerName::parse_host(template.service, false).is_ok_and(|name| name.is_at_or_below(apex))
         {
-            let finding = Diagnostic::new(Reason::RepeatedZone, format!("the zone {apex} appears twice in {global}"))
+            let finding = Finding::new(Reason::RepeatedZone, format!("the zone {apex} appears twice in {global}"))
                 .with_dns_name(global);
             let help = "it replaces only the first label of the names; for a name directly in the zone, use dnsPrefix";
             findings.push(finding.with_severity(Severity::Warning).field(claim.names_field).help(help));
@@ -162,17 +162,17 @@ impl Context<'_> {
 }
 
 impl OmittedName {
-    fn finding(&self, reason: Reason) -> Diagnostic {
-        Diagnostic::new(reason, self.to_string()).field(self.field).with_dns_name(&self.name)
+    fn finding(&self, reason: Reason) -> Finding {
+        Finding::new(reason, self.to_string()).field(self.field).with_dns_name(&self.name)
     }
 }
 
 impl Refusal {
     /// The finding for an object in `namespace`.
-    pub(super) fn finding(&self, context: Context<'_>, namespace: &str, terms: Terms) -> Diagnostic {
+    pub(super) fn finding(&self, context: Context<'_>, namespace: &str, terms: Terms) -> Finding {
         let finding = |code: FindingCode, field| match terms {
-            Terms::RecordObject => Diagnostic::new(code, self.to_string()).field(field),
-            Terms::Workload => Diagnostic::new(code, self.to_string()),
+            Terms::RecordObject => Finding::new(code, self.to_string()).field(field),
+            Terms::Workload => Finding::new(code, self.to_string()),
         };
         match self {
             Self::DomainMissing { domain_ref, invalid } => {
@@ -198,8 +198,8 @@ impl Refusal {
                 finding(FindingCode::TtlOutOfRange, "spec.recordTTL").help("use 0 to 2147483647 seconds; 0 means 180")
             }
             Self::NamespaceNotAllowed { name, denial } => {
-                let finding = Diagnostic::new(FindingCode::NamespaceNotAllowed, self.to_string());
-                name.iter().fold(finding.help(denial.help(namespace)), Diagnostic::with_dns_name)
+                let finding = Finding::new(FindingCode::NamespaceNotAllowed, self.to_string());
+                name.iter().fold(finding.help(denial.help(namespace)), Finding::with_dns_name)
             }
         }
     }
@@ -230,7 +230,7 @@ impl std::fmt::Display for Refusal {
 }
 
 /// Warns of the workload's own record sets that are not used, because an older one has their role, region or location.
-fn superseded_findings(workload: Workload<'_>, traffic: &Evaluation) -> Vec<Diagnostic> {
+fn superseded_findings(workload: Workload<'_>, traffic: &Evaluation) -> Vec<Finding> {
     let finding = |(index, outcome): (usize, &SetOutcome)| {
         let SetOutcome::Superseded(holder) = *outcome else { return None };
         let pool = &traffic.general.pools[index];
@@ -250,13 +250,13 @@ fn superseded_findings(workload: Workload<'_>, traffic: &Evaluation) -> Vec<Diag
         );
         let help =
             "nothing to do for a standby; otherwise change the annotation, or drain the cluster that it replaces";
-        Some(Diagnostic::new(Reason::RoutingDuplicate, message).with_severity(Severity::Warning).help(help))
+        Some(Finding::new(Reason::RoutingDuplicate, message).with_severity(Severity::Warning).help(help))
     };
     traffic.published.sets.iter().enumerate().filter_map(finding).collect()
 }
 
 /// Points a finding about a target to the annotation that has the target, if one does.
-fn at_target_annotation(finding: Diagnostic, workload: Workload<'_>, cluster: &ClusterResult) -> Diagnostic {
+fn at_target_annotation(finding: Finding, workload: Workload<'_>, cluster: &ClusterResult) -> Finding {
     let Lookup::Found(export) = cluster.export(workload) else { return finding };
     let Some(key) = &export.target_annotation else { return finding };
     let help = "list addresses or host names that clients can reach, separated by commas";

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedSet,
     export::{Export, Hop, HopState, Path},
     steering::Target,
@@ -131,14 +131,14 @@ impl Context<'_> {
     }
 
     /// Reports the clusters that stay in use although a hop is down, published cluster IPs, and the loops among targets.
-    pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Diagnostic> {
+    pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Finding> {
         let clusters = &computed.traffic.clusters;
         let mut findings = Vec::new();
         for pool in computed.traffic.kept_pools().filter(|pool| !pool.backends.are_idle()) {
             findings.extend(self.down_hops(workload, pool).map(|why| {
                 let message =
                     format!("{} stays in the answer because no other cluster can serve, but {why}", pool.label());
-                Diagnostic::new(Reason::HopDown, message).help(format!(
+                Finding::new(Reason::HopDown, message).help(format!(
                     "`mcdns explain {}` shows the path to the Pods in each cluster",
                     computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| claim.name.to_string())
                 ))
@@ -153,7 +153,7 @@ impl Context<'_> {
             {
                 let pool = one.pool.label();
                 let message = format!("the address in {pool} is the cluster IP of the proxy Service {proxy}");
-                findings.push(Diagnostic::new(Reason::NoExternalAddress, message).help(
+                findings.push(Finding::new(Reason::NoExternalAddress, message).help(
                     "publish this host on the Ingress or route in front of that Service too, or annotate its load \
                      balancer as the target",
                 ));
@@ -163,8 +163,7 @@ impl Context<'_> {
         let looping = targets.filter(|one| matches!(one, Target::HostName(host) if self.target_loops.contains(host)));
         findings.extend(looping.collect::<SortedSet<_>>().into_iter().map(|host| {
             let message = format!("the target {host} leads back to itself, so the resolver is asked for it");
-            Diagnostic::new(Reason::TargetLoop, message)
-                .help("give one name of the loop the address of a load balancer")
+            Finding::new(Reason::TargetLoop, message).help("give one name of the loop the address of a load balancer")
         }));
         findings.into_iter().map(|finding| finding.with_severity(Severity::Warning)).collect()
     }

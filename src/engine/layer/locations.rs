@@ -4,7 +4,7 @@
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     discovery::SetClients,
     traffic::SetOutcome,
 };
@@ -23,10 +23,10 @@ pub(crate) struct UnservedLocation {
 }
 
 impl UnservedLocation {
-    pub(crate) fn finding(&self, name: &OwnerName) -> Diagnostic {
+    pub(crate) fn finding(&self, name: &OwnerName) -> Finding {
         let Self { location, why, help } = self;
         let message = format!("at Route 53, no healthy record set of {name} answers the clients in {location}: {why}");
-        let finding = Diagnostic::new(Reason::LocationWithoutFallback, message).with_severity(Severity::Error);
+        let finding = Finding::new(Reason::LocationWithoutFallback, message).with_severity(Severity::Error);
         finding.with_dns_name(name).help(format!("repair or uncordon it, or {help}"))
     }
 }
@@ -54,7 +54,7 @@ impl Context<'_> {
     }
 
     /// Warns of the record sets that stay at Route 53 although they are down or drained, unless an error says so.
-    pub(super) fn stranded_findings(&self, computed: &ComputedRecord) -> Vec<Diagnostic> {
+    pub(super) fn stranded_findings(&self, computed: &ComputedRecord) -> Vec<Finding> {
         let traffic = &computed.traffic;
         let mut findings = Vec::new();
         for index in traffic.stranded.iter().copied() {
@@ -68,7 +68,7 @@ impl Context<'_> {
                 shorten(set.identifier.as_deref().unwrap_or_default()),
                 pool.name
             );
-            let finding = Diagnostic::new(Reason::LocationWithoutFallback, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::LocationWithoutFallback, message).with_severity(Severity::Warning);
             findings.push(finding.help(fallback_help(set.clients())));
         }
         findings

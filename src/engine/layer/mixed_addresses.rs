@@ -5,7 +5,7 @@
 //! clients can reach both kinds. The operator decides with a view.
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     traffic::Pool,
     view::{AddressRange, View, is_private},
 };
@@ -14,7 +14,7 @@ use super::{Context, compute::ComputedRecord, sharing::is_public};
 
 impl Context<'_> {
     /// Returns a warning if public clients may get private addresses in place of public ones, now or after a failover.
-    pub(super) fn mixed_address_finding(&self, computed: &ComputedRecord) -> Option<Diagnostic> {
+    pub(super) fn mixed_address_finding(&self, computed: &ComputedRecord) -> Option<Finding> {
         if !self.gives_all_addresses_to_public_clients() {
             return None;
         }
@@ -42,7 +42,7 @@ impl Context<'_> {
             "{fix}; or serve a view whose `addresses` are those that your clients can reach: [private], [public] or \
              [private, public]"
         );
-        Some(Diagnostic::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
+        Some(Finding::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
     }
 
     /// False if the settings of views already decide who gets private addresses.

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::check::Diagnostic;
+use mcdns_model::check::Finding;
 
 use super::{
     claims::Claimant,
@@ -34,7 +34,7 @@ pub(crate) struct RecordState {
     pub(super) hosts: BTreeSet<Arc<str>>,
     pub(crate) unresolved: Option<Box<UnresolvedNames>>,
     pub(crate) rules: &'static ClaimRules,
-    pub(crate) findings: Box<[Diagnostic]>,
+    pub(crate) findings: Box<[Finding]>,
     /// Set if no cluster has a usable target. Its finding depends on other records, so it is rendered when it is read.
     pub(crate) no_targets: Option<Box<str>>,
     pub(crate) traffic: Option<Box<RecordTraffic>>,

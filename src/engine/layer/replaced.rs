@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     health::ClusterPhase,
     shared::Recent,
@@ -179,7 +179,7 @@ fn find_working<'a>(
 }
 
 impl Context<'_> {
-    pub(crate) fn replacement_findings(&self, key: Option<&RecordId>) -> Vec<Diagnostic> {
+    pub(crate) fn replacement_findings(&self, key: Option<&RecordId>) -> Vec<Finding> {
         let finding = |one: &KeptLoadBalancer| {
             let why = one
                 .successors
@@ -188,7 +188,7 @@ impl Context<'_> {
             let pool = pool_label(&one.cluster, one.set.as_deref());
             let message = format!("the previous load balancer in {pool} stays in use, because {why}");
             let help = "a new load balancer can take minutes; after that, check its name and its controller";
-            Diagnostic::new(Reason::LoadBalancerReplaced, message).with_severity(Severity::Warning).help(help)
+            Finding::new(Reason::LoadBalancerReplaced, message).with_severity(Severity::Warning).help(help)
         };
         key.and_then(|key| self.model.kept_load_balancers.get(key)).into_iter().flatten().map(finding).collect()
     }

@@ -259,7 +259,7 @@ fn a_wildcard_answers_for_a_name_without_targets_and_is_named() {
     assert!(record.holds.ends_with(", so *.example.com answers instead"), "{}", record.holds);
     let reported =
         federation.engine.inspect().diagnose().into_iter().find(|finding| finding.code.as_str() == "no-targets");
-    let message = reported.expect("a record without targets").finding.message;
+    let message = reported.expect("a record without targets").message;
     assert!(message.ends_with("; *.example.com answers for api.example.com"), "{message}");
     // RFC 4592 section 2.2.2: a name above others exists, so that no wildcard covers it or what is missing below it.
     federation.load(vec![ingress_record("nginx", &["*.example.com", "a.b.example.com"])]);

@@ -3,7 +3,7 @@
 use mcdns_engine::{Engine, HolderRole, Setup};
 use mcdns_model::{
     DomainFact, Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     view::{View, parse_annotation},
 };
 use rstest::rstest;
@@ -49,7 +49,7 @@ fn only_blog() -> Observation {
     rules(Some(&[("blog", "*.example.com")]), false)
 }
 
-fn errors(server: &Federation) -> Vec<Diagnostic> {
+fn errors(server: &Federation) -> Vec<Finding> {
     server.engine.inspect().problems().into_iter().filter(|one| one.reason == Reason::EditDeniesNames).collect()
 }
 

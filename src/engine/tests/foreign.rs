@@ -91,8 +91,7 @@ fn across_api_groups_the_older_object_wins_and_the_other_gets_a_finding() {
     let older = created(in_external_dns(object("web", &["a.example.com A 60 1.2.3.5"])), 100);
     federation.load(vec![younger, older]);
     assert_eq!(federation.served(), ["a.example.com 60 A 1.2.3.5"]);
-    let reported: Vec<String> =
-        federation.engine.inspect().diagnose().into_iter().map(|one| one.finding.message).collect();
+    let reported: Vec<String> = federation.engine.inspect().diagnose().into_iter().map(|one| one.message).collect();
     let why = "records of one type must have the same TTL (RFC 2181 section 5.2)";
     assert_eq!(reported, [format!("a.example.com A is overridden by DNSEndpoint.externaldns.k8s.io test/web: {why}")]);
 }

@@ -220,7 +220,7 @@ fn results(engine: &Engine) -> (Vec<String>, Vec<String>, Vec<String>) {
         format!("{key} {:?} {:?}", engine.inspect().status_of(key), engine.default_view().endpoints_of(key))
     });
     // A postponed observation is not among those that the full computation gets.
-    let is_postponed = |one: &mcdns_model::check::Diagnostic| {
+    let is_postponed = |one: &mcdns_model::check::Finding| {
         one.reason == mcdns_model::check::Reason::StatusCleared
             && one
                 .key()

@@ -346,8 +346,7 @@ fn static_records_come_before_records_and_these_before_foreign_ones() {
     let mut findings = federation.findings();
     findings.sort();
     assert_eq!(findings, ["foreign-rrset", "name-taken", "name-taken", "name-taken"]);
-    let about: Vec<_> =
-        federation.engine.inspect().diagnose().into_iter().filter_map(|one| one.finding.object).collect();
+    let about: Vec<_> = federation.engine.inspect().diagnose().into_iter().filter_map(|one| one.object).collect();
     assert_eq!(about.iter().filter(|object| **object == "DNSEndpoint test/extra").count(), 3, "two names and a set");
     assert_eq!(federation.endpoints(RecordKind::Ingress), ["api.example.com 180 A 10.20.30.1"]);
     let served = federation.engine.default_view().snapshot().zone(&name("example.com")).expect("the zone is served");

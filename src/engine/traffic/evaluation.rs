@@ -12,7 +12,7 @@ use std::{
 use mcdns_dns::{Rrset, Ttl};
 use mcdns_model::{
     ClusterName, NamespacedName, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, StableSort as _},
     steering::Terms,
     traffic::{
@@ -140,18 +140,18 @@ impl Evaluation {
     }
 
     /// Returns a note for each [passive](Self::is_passive) pool.
-    pub(crate) fn passive_findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn passive_findings(&self) -> impl Iterator<Item = Finding> {
         self.general.pools.iter().filter(|pool| self.is_passive(pool)).map(|pool| {
             let message =
                 format!("the standby {} has no endpoints, so it takes over only after a promotion", pool.name);
             let help = "nothing to do for a database replica; otherwise check the selector of the Service";
-            Diagnostic::new(Reason::StandbyPassive, message).with_severity(Severity::Info).help(help)
+            Finding::new(Reason::StandbyPassive, message).with_severity(Severity::Info).help(help)
         })
     }
 
     /// Warns if only standby pools have addresses of one family. Clients that prefer this family never reach the
     /// preferred pools.
-    pub(crate) fn family_finding(&self) -> Option<Diagnostic> {
+    pub(crate) fn family_finding(&self) -> Option<Finding> {
         if self.source.is_none() && !self.has_record_sets() {
             return None;
         }
@@ -178,7 +178,7 @@ impl Evaluation {
                  clients go to {standby}"
             );
             let help = format!("give {preferred} an {family} address, or remove those of the other pools");
-            Diagnostic::new(Reason::FamilyOnlyInStandby, message).with_severity(Severity::Warning).help(help)
+            Finding::new(Reason::FamilyOnlyInStandby, message).with_severity(Severity::Warning).help(help)
         })
     }
 }

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::CollectBTree as _,
     export::{ClientPolicy, Export},
     traffic::{Backends, BestCluster, Exclusion, ExternalTarget, Policy, Pool, Removal, Weights},
@@ -85,13 +85,13 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Reports the addresses outside the clusters that no client can reach.
-    pub(crate) fn unusable_outside_pools(&self, workload: Workload<'_>) -> Vec<Diagnostic> {
+    pub(crate) fn unusable_outside_pools(&self, workload: Workload<'_>) -> Vec<Finding> {
         let exports = workload.stored_exports();
         let addresses =
             exports.filter(|one| one.export.outside.is_some()).flat_map(|one| addresses(&one.export.addresses));
         let finding = |address| {
             let message = format!("{address} is a loopback, unspecified or multicast address");
-            Diagnostic::new(Reason::UnusableTarget, message).help("register an address that clients can reach")
+            Finding::new(Reason::UnusableTarget, message).help("register an address that clients can reach")
         };
         addresses.filter(|address| self.loopback().usable(*address).is_none()).map(finding).collect()
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
     traffic::{AddressVerdict, Pool, Probe, ProbeFlags, ProbeResult},
     turns::{Lane, Users},
@@ -159,7 +159,7 @@ impl Traffic {
 
 impl Evaluator<'_> {
     /// Warns if a record's check passes with a redirect to HTTPS, so that it may never reach the application.
-    pub(crate) fn redirect_finding(&self, evaluation: &Evaluation) -> Option<Diagnostic> {
+    pub(crate) fn redirect_finding(&self, evaluation: &Evaluation) -> Option<Finding> {
         let policy = evaluation.source.as_ref()?;
         evaluation.check.as_ref()?;
         let is_redirected = |pool: &&Pool| {
@@ -175,6 +175,6 @@ impl Evaluator<'_> {
             pools.join(", ")
         );
         let help = format!("set `protocol: HTTPS` and the HTTPS port in spec.healthCheck of TrafficPolicy {policy}");
-        Some(Diagnostic::new(Reason::RedirectDefeatsCheck, message).with_severity(Severity::Warning).help(help))
+        Some(Finding::new(Reason::RedirectDefeatsCheck, message).with_severity(Severity::Warning).help(help))
     }
 }

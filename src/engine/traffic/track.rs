@@ -13,7 +13,7 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
-    check::{Cause, Diagnostic, Reason, Severity},
+    check::{Cause, Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{AddressVerdict, CheckPolicy, Family, HealthView, NameAnswers, Pool, Probe, Protocol, ReadyEndpoints},
 };
@@ -299,7 +299,7 @@ impl Evaluator<'_> {
     }
 
     /// Returns the findings about a record's probes, according to this server's verdicts.
-    pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Diagnostic> {
+    pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Finding> {
         let Some(check) = &evaluation.check else { return Vec::new() };
         let mut findings = Vec::new();
         for pool in evaluation.general.pools.iter().filter(|pool| pool.is_probed()) {
@@ -326,7 +326,7 @@ impl Evaluator<'_> {
                 };
                 let target = probe.socket_address();
                 let reason = reason.unwrap_or_default();
-                let finding = Diagnostic::new(cause, format!("{target} in {} {what}{reason}", pool.label()));
+                let finding = Finding::new(cause, format!("{target} in {} {what}{reason}", pool.label()));
                 let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
                 findings.push(finding.with_severity(Severity::Warning).help(help));
             }
@@ -342,7 +342,7 @@ impl Evaluator<'_> {
                 ("", failing_check_help(check))
             };
             let message = format!("no {address}{scope} passes its health check, so the check is ignored");
-            findings.push(Diagnostic::new(Reason::AllChecksFailing, message).help(help));
+            findings.push(Finding::new(Reason::AllChecksFailing, message).help(help));
         }
         findings
     }

@@ -1,24 +1,19 @@
-//! The structure of a finding, and the table of all finding codes.
+//! Findings: what is wrong, where, and what to do about it.
+//!
+//! Code should inspect the subject and the reason of a finding, because its other fields are display text.
 
 use std::{fmt, sync::Arc};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
-use super::OneLine;
-use crate::Origin;
+use mcdns_dns::OwnerName;
 
-/// How serious a finding is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Severity {
-    /// Someone has to act; commands that report findings exit with 1.
-    Error,
-    /// Something is probably not as intended.
-    Warning,
-    /// Worth knowing.
-    Info,
-}
+use super::{FindingCode, OneLine, Reason, Severity};
+use crate::{NamespacedName, ObjectKey, ObjectRef, Origin, RecordId, ResourceKind, Scope};
+
+/// Maximum number of lines that [`hints`] returns.
+const MAX_HINTS: usize = 10;
 
 /// Where the cause is in a file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
@@ -33,217 +28,72 @@ pub struct Place {
 }
 
 /// One thing to report to a person. Sorted by place, then object, code and message.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct Finding {
     /// Where the cause is, if it is in a file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
     /// Which object, as `Kind namespace/name [in cluster]`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub object: Option<String>,
     /// Field of the object, as a path (`spec.recordTTL`).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// What kind of finding.
-    #[schema(value_type = String)]
+    /// The code of its reason.
     pub code: FindingCode,
     /// How serious it is.
     pub severity: Severity,
     /// What is wrong, one sentence without a full stop.
     pub message: String,
     /// What to do about it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub help: Option<String>,
+    /// The object concerned, if it can be identified.
+    #[serde(skip)]
+    pub subject: Option<ObjectRef>,
+    /// Its precise cause.
+    #[serde(serialize_with = "reason_text")]
+    pub reason: Reason,
+    /// The DNS name concerned, as written, if it is about one.
+    #[serde(skip)]
+    pub dns_name: Option<Arc<str>>,
+    /// The kind of objects concerned, if the subject is a cluster in which that kind is watched.
+    #[serde(skip)]
+    pub watched: Option<Arc<str>>,
+    /// The cluster or site whose outage would explain the problem.
+    #[serde(skip)]
+    pub cause: Option<Cause>,
+    /// Whether the problem leaves data of the server out of date. `/readyz` then shows its headline as a `stale` line.
+    #[serde(skip)]
+    pub is_stale: bool,
 }
 
-macro_rules! finding_codes {
-    ($($(#[doc = $doc:literal])+ $code:ident = $text:literal, $severity:ident;)+) => {
-        /// Every kind of finding. The text form is stable: people filter on it.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        pub enum FindingCode {
-            $($(#[doc = $doc])+ #[serde(rename = $text)] $code,)+
-        }
-
-        impl FindingCode {
-            /// All codes, in the order of the list.
-            pub const ALL: &'static [Self] = &[$(Self::$code),+];
-
-            /// The stable text form.
-            pub fn as_str(self) -> &'static str {
-                match self { $(Self::$code => $text),+ }
-            }
-
-            /// Severity of findings of this kind.
-            pub fn severity(self) -> Severity {
-                match self { $(Self::$code => Severity::$severity),+ }
-            }
-
-            /// What it means, one sentence.
-            pub fn explanation(self) -> &'static str {
-                match self { $(Self::$code => concat!($($doc),+).trim_ascii()),+ }
-            }
-        }
-    };
+/// Something whose outage causes further problems.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Cause {
+    /// A member cluster.
+    Cluster(crate::ClusterName),
+    /// A linked site.
+    Site(Arc<str>),
 }
 
-finding_codes! {
-    // Settings.
-    /// A settings file, variable or flag has an invalid value; mcdns does not start. As a warning: a value that is
-    /// unsafe or has no effect.
-    RefusedSetting = "refused-setting", Error;
-    /// A TSIG secret is shorter than its algorithm's hash output, which weakens it (RFC 2104 section 3).
-    ShortSecret = "short-secret", Warning;
-    /// A changed setting requires a restart; the current value remains in effect.
-    NextStart = "next-start", Info;
-
-    // Files and objects.
-    /// A file or directory could not be read or exceeds a limit, or a state file is damaged, missing or of a newer
-    /// format.
-    Unreadable = "unreadable", Error;
-    /// A file is empty, or is not valid YAML or JSON; its last good state, if there is one, stays in use.
-    Syntax = "syntax", Error;
-    /// An object has an invalid name, has a field of the wrong type or lacks a required one; its last valid version is
-    /// used, if any. As a warning: a field that has no effect, such as a misspelt one, or a value that is probably a
-    /// mistake.
-    WrongObject = "wrong-object", Error;
-    /// An object has an unsupported API version and is ignored.
-    UnknownVersion = "unknown-version", Error;
-    /// The same object is defined in two places; the first one is used.
-    DuplicateObject = "duplicate-object", Warning;
-    /// A federation directory without any relevant object.
-    EmptyFederation = "empty-federation", Warning;
-    /// An object, file or folder is in a location where it is not read.
-    Misplaced = "misplaced", Warning;
-    /// A mass deletion is held; the objects are served until they return or it is released.
-    Held = "held", Error;
-
-    // Publishers.
-    /// A publisher's DNS provider cannot be read or written; its records remain unchanged.
-    PublisherFailing = "publisher-failing", Error;
-    /// Changes to published records are held until confirmed, because they exceed the deletion safety limits, or
-    /// because a takeover would delete records or drop routing.
-    PublishHeld = "publish-held", Error;
-    /// A publisher skipped a name, type or routing property that has another owner, was rejected, or cannot be published.
-    NotPublished = "not-published", Warning;
-
-    // Clusters.
-    /// A member directory has no matching KubeFedCluster and is ignored.
-    MemberWithoutCluster = "member-without-cluster", Error;
-    /// No data has been read from the member cluster of a KubeFedCluster.
-    ClusterUnobserved = "cluster-unobserved", Error;
-    /// A cluster that is not Ready.
-    ClusterUnready = "cluster-unready", Warning;
-    /// A cluster is cordoned and excluded from all DNS answers.
-    ClusterCordoned = "cluster-cordoned", Info;
-    /// A cluster without a usable region or availability zone; the levels concerned are missing.
-    LocalityMissing = "locality-missing", Warning;
-    /// A placement, TrafficPolicy or Drain names a cluster or region that does not exist.
-    UnknownCluster = "unknown-cluster", Warning;
-
-    // Domains.
-    /// A Domain outside the system namespace, which is ignored.
-    DomainNamespace = "domain-namespace", Warning;
-    /// A Domain whose `domain` is not a valid name. It keeps the zone that it had before; without one it is ignored.
-    DomainName = "domain-name", Error;
-    /// Two Domains with the same `domain`; the name server of the older one is used.
-    DomainShared = "domain-shared", Warning;
-    /// A `nameServer` that is neither a host name nor an address.
-    NameServer = "name-server", Error;
-
-    // Records.
-    /// The Domain that a record object refers to does not exist, or has no valid `domain`.
-    DomainMissing = "domain-missing", Error;
-    /// A TTL below 0 or above 2147483647.
-    TtlOutOfRange = "ttl-out-of-range", Error;
-    /// A Domain does not let this namespace claim names in it.
-    NamespaceNotAllowed = "namespace-not-allowed", Error;
-    /// Something with precedence owns this type at the DNS name, or one is a CNAME; or an older policy applies.
-    NameTaken = "name-taken", Error;
-    /// A name is not a host name, is too long, is not allowed at that position in the zone, or has too many addresses.
-    NameLeftOut = "name-left-out", Error;
-    /// A host name among the targets has no addresses.
-    HostNameUnresolved = "host-name-unresolved", Error;
-    /// A target that is not a usable address or host name. As a warning: it fails its check, or cannot be probed.
-    TargetLeftOut = "target-left-out", Error;
-    /// Every cluster with targets is unready, or no address passes its check; the last known targets are served.
-    AllDown = "all-down", Warning;
-    /// A name is outside all zones, so mcdns neither serves it nor publishes it to a provider.
-    OutsideZones = "outside-zones", Warning;
-    /// A workload without any reachable target, or a drain that has nowhere to move a name to.
-    NoTargets = "no-targets", Warning;
-    /// An entry of a third-party DNSEndpoint, or one of its targets, cannot be served. As a warning or info: a likely
-    /// mistake, or routing properties that the built-in server ignores or that keep the entry out of its answer.
-    ForeignRrset = "foreign-rrset", Error;
-
-    // Keys of SkyDNS.
-    /// An etcd key's value is not a valid SkyDNS service; only that key is ignored.
-    SkyDnsValue = "skydns-value", Error;
-    /// An etcd key maps to an invalid DNS name, or its host is invalid; the affected records are omitted.
-    SkyDnsName = "skydns-name", Warning;
-    /// An etcd key is outside all configured SkyDNS zones.
-    SkyDnsOutside = "skydns-outside", Info;
-
-    // Zones.
-    /// A zone file has a syntax error. As a warning: a name that is probably a mistake, such as one without its final
-    /// dot.
-    ZoneSyntax = "zone-syntax", Error;
-    /// RDATA is invalid for its type, or an RRset is too large for a DNS message.
-    ZoneRdata = "zone-rdata", Error;
-    /// A record outside the zone.
-    ZoneOutOfZone = "zone-out-of-zone", Error;
-    /// The SOA record is missing or duplicated, or names a different zone after a reload.
-    ZoneSoa = "zone-soa", Error;
-    /// No NS at the apex.
-    ZoneNs = "zone-ns", Error;
-    /// A name has a CNAME and other data (RFC 1034 section 3.6.2).
-    ZoneCname = "zone-cname", Error;
-    /// Names below a DNAME (RFC 6672 section 2.4), or two DNAMEs.
-    ZoneDname = "zone-dname", Error;
-    /// A target is an alias (RFC 2181 section 10.3), has no address, is an IP address or lacks its final dot.
-    ZoneTarget = "zone-target", Warning;
-    /// A delegation below the apex whose name server cannot be found, because the zone has no address for it.
-    ZoneGlue = "zone-glue", Error;
-    /// Data below a delegation, in the zone or at a publisher's provider, that is not glue; it is never answered.
-    ZoneOccluded = "zone-occluded", Warning;
-    /// Records of one RRset with different TTLs (RFC 2181 section 5.2); the first one is used.
-    ZoneTtl = "zone-ttl", Warning;
-    /// A record is duplicated.
-    ZoneDuplicate = "zone-duplicate", Warning;
-    /// A zone changed without an SOA serial increase, so secondaries will not transfer it.
-    ZoneSerial = "zone-serial", Warning;
-    /// A master file is only partly signed, or settings or a Domain would change a signed one.
-    ZoneSigned = "zone-signed", Error;
-    /// The dynamic records or the keys of a zone cannot be read or stored.
-    ZoneStore = "zone-store", Error;
-    /// A record from a dynamic update is not served, because static or generated records have its name and type.
-    DynamicHidden = "dynamic-hidden", Warning;
-    /// A zone that is signed online is also published to another system, which gets it without signatures.
-    UnsignedCopy = "unsigned-copy", Warning;
-
-    // Delegations.
-    /// A server of the parent zone that gives no usable answer; the others are still queried.
-    DelegationParent = "delegation-parent", Warning;
-    /// No DS of the parent zone leads to a valid signature at a server of the zone; a warning if there is no DS.
-    DelegationChain = "delegation-chain", Error;
-    /// The parent zone does not delegate the zone.
-    DelegationMissing = "delegation-missing", Error;
-    /// The parent zone and the zone name different name servers (RFC 1034 section 4.2.2).
-    DelegationNs = "delegation-ns", Error;
-    /// Required glue is missing from the parent zone, or differs from the zone's address records (RFC 9471).
-    DelegationGlue = "delegation-glue", Error;
-    /// A DS for a zone that is not signed; validating resolvers reject every answer from it (RFC 4035 section 5.2).
-    DelegationDs = "delegation-ds", Error;
-    /// A name server of the zone that has no address, does not answer, or answers without authority (lame, RFC 9499).
-    DelegationLame = "delegation-lame", Error;
-    /// A name server of the zone that does not answer over TCP (RFC 7766 section 5).
-    DelegationTcp = "delegation-tcp", Error;
-    /// Name servers of the zone with different SOA serials; some are behind, or were never notified.
-    DelegationSerial = "delegation-serial", Warning;
+/// What stays in effect although input is invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Retained {
+    /// The object, as it was last read from its file.
+    Object,
+    /// The objects that a file no longer has.
+    MissingObjects,
+    /// The last valid version of an object in a cluster.
+    LastValidVersion,
 }
 
 impl Finding {
-    /// A finding with the severity of its code and nothing but a message.
-    pub fn new(code: FindingCode, message: impl Into<String>) -> Self {
+    /// A finding with the code and the severity of its reason. Pass a [`FindingCode`] if there is no more precise
+    /// reason.
+    pub fn new(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
+        let reason = reason.into();
+        let code = reason.code();
         Self {
             place: None,
             object: None,
@@ -252,7 +102,73 @@ impl Finding {
             severity: code.severity(),
             message: message.into(),
             help: None,
+            subject: None,
+            reason,
+            dns_name: None,
+            watched: None,
+            cause: None,
+            is_stale: false,
         }
+    }
+
+    /// A warning that some data of the server is out of date.
+    pub fn stale(message: impl Into<String>) -> Self {
+        let warning = Self::new(Reason::SourceStale, message).with_severity(Severity::Warning);
+        warning.help("if this lasts, read the server's log").mark_stale()
+    }
+
+    /// Sets [`Finding::is_stale`].
+    #[must_use]
+    pub fn mark_stale(self) -> Self {
+        Self { is_stale: true, ..self }
+    }
+
+    /// Whether it says only that data is out of date, and names no cause. Such a finding is a problem of the server,
+    /// but not a finding about its input.
+    pub fn reports_only_staleness(&self) -> bool {
+        self.is_stale && self.reason == Reason::SourceStale && self.cause.is_none()
+    }
+
+    /// Attaches a subject, and sets [`Finding::object`] to its display text.
+    #[must_use]
+    pub fn with_subject(self, subject: impl Into<ObjectRef>) -> Self {
+        let subject = subject.into();
+        Self { object: Some(subject.to_string()), subject: Some(subject), ..self }
+    }
+
+    /// Replaces the severity of its code.
+    #[must_use]
+    pub fn with_severity(mut self, severity: Severity) -> Self {
+        self.severity = severity;
+        self
+    }
+
+    /// Adds the DNS name that it is about.
+    #[must_use]
+    pub fn with_dns_name(self, name: impl fmt::Display) -> Self {
+        Self { dns_name: Some(name.to_string().into()), ..self }
+    }
+
+    /// Adds the kind of objects that it is about.
+    #[must_use]
+    pub fn with_watched(self, kind: impl Into<Arc<str>>) -> Self {
+        Self { watched: Some(kind.into()), ..self }
+    }
+
+    /// Sets the cause, so that the finding is listed below an outage of that cluster or site while there is one.
+    #[must_use]
+    pub fn caused_by(self, cause: Cause) -> Self {
+        Self { cause: Some(cause), ..self }
+    }
+
+    /// Appends to the message what stays in effect. The source calls this, because the parser that found the mistake
+    /// does not know what is retained.
+    pub fn note_retained(&mut self, retained: Retained) {
+        self.message += match retained {
+            Retained::Object => "; the object stays as it was",
+            Retained::MissingObjects => "; what the file does not hold any more stays until this is right",
+            Retained::LastValidVersion => "; the last valid version stays in force",
+        };
     }
 
     /// Adds a place in a file.
@@ -291,6 +207,64 @@ impl Finding {
         self.help = Some(help.into());
         self
     }
+
+    /// Returns the code as the reason of a condition or an Event: `wrong-object` becomes `WrongObject`.
+    pub fn condition_reason(&self) -> String {
+        let parts = self.code.as_str().split('-').filter_map(|part| part.split_at_checked(1));
+        parts.map(|(first, rest)| first.to_ascii_uppercase() + rest).collect()
+    }
+
+    /// Returns the file, object, field and message on one line.
+    pub fn headline(&self) -> String {
+        let file = self.place.as_ref().map(|place| &*place.file);
+        let parts = [file, self.object.as_deref(), self.field.as_deref(), Some(&self.message)];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
+    }
+
+    /// Returns the field, message and help as the message of a condition or an Event.
+    pub fn summary(&self) -> String {
+        let field = self.field.as_ref().map_or_else(String::new, |field| format!("{field}: "));
+        let help = self.help.as_ref().map_or_else(String::new, |help| format!("; {help}"));
+        format!("{field}{}{help}", self.message)
+    }
+
+    /// Whether a person reads the same in both, whatever their typed subjects and reasons.
+    pub fn reads_like(&self, other: &Self) -> bool {
+        let Self { place, object, field, code, severity, message, help, .. } = other;
+        (&self.place, &self.object, &self.field, &self.code, &self.severity, &self.message, &self.help)
+            == (place, object, field, code, severity, message, help)
+    }
+
+    /// Renders it on one line, with its help.
+    fn one_line(&self) -> String {
+        let help = self.help.as_ref().map_or_else(String::new, |help| format!("; {}", OneLine(help)));
+        format!("{}{help}", Finding { help: None, ..self.clone() })
+    }
+
+    /// Returns the subject's key, if it is one object of a supported kind.
+    pub fn key(&self) -> Option<&ObjectKey> {
+        self.subject.as_ref()?.key()
+    }
+
+    /// Returns the record that this finding rejects as a whole, if any.
+    pub fn refused_record(&self) -> Option<RecordId> {
+        RecordId::of(self.refused_key()?)
+    }
+
+    /// Returns the Domain that this finding rejects as a whole, if any.
+    pub fn refused_domain(&self) -> Option<NamespacedName> {
+        self.refused_key().filter(|key| key.kind == ResourceKind::Domain).map(ObjectKey::namespaced_name)
+    }
+
+    /// Returns the object that this finding rejects as a whole, if any.
+    pub fn refused_key(&self) -> Option<&ObjectKey> {
+        if self.is_refusal() { self.key() } else { None }
+    }
+
+    /// Whether a whole object was rejected. A warning with the same code concerns a single ignored field.
+    fn is_refusal(&self) -> bool {
+        self.severity == Severity::Error && matches!(self.code, FindingCode::WrongObject | FindingCode::UnknownVersion)
+    }
 }
 
 /// `file:line:column: severity[code]: object: field: message`, and the help on a line of its own.
@@ -321,19 +295,45 @@ impl fmt::Display for Finding {
     }
 }
 
-impl fmt::Display for Severity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Error => "error",
-            Self::Warning => "warning",
-            Self::Info => "info",
-        })
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn reason_text<S: Serializer>(reason: &Reason, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(reason.as_str())
+}
+
+/// Lists unreadable input that may explain why `name` is missing or has an unexpected answer.
+///
+/// These are the rejected objects whose name and namespace match the first two labels, such as `shop/web` for
+/// `web.shop.example.com`. If there are none and the name `is_missing`, the result lists all rejected objects that
+/// could define names, and all unreadable sources.
+pub fn hints<'d>(name: &OwnerName, is_missing: bool, findings: impl IntoIterator<Item = &'d Finding>) -> Vec<String> {
+    let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
+    let namespace = label(1);
+    let name = label(0);
+    let mut matching = Vec::new();
+    let mut others = Vec::new();
+    for finding in findings.into_iter().filter(|finding| finding.severity == Severity::Error) {
+        if finding.is_refusal() {
+            let subject = finding.subject.as_ref().and_then(ObjectRef::name);
+            if !namespace.is_empty() && subject == Some((&*namespace, &*name)) {
+                matching.push(finding);
+            } else if finding.key().is_none_or(|key| {
+                // Objects in member clusters define names only if they are read for discovery.
+                key.scope == Scope::Host || key.kind.is_discovered()
+            }) {
+                others.push(finding);
+            }
+        } else if matches!(finding.code, FindingCode::Syntax | FindingCode::Unreadable) {
+            others.push(finding);
+        }
     }
+    let causes = if matching.is_empty() && is_missing { others } else { matching };
+    causes.iter().take(MAX_HINTS).map(|cause| cause.one_line()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::RecordKind;
 
     #[test]
     fn a_finding_reads_like_a_compiler_message() {
@@ -353,5 +353,58 @@ mod tests {
     fn text_from_an_object_cannot_end_the_line_or_reach_the_terminal() {
         let finding = Finding::new(FindingCode::NameLeftOut, "`a\u{1b}[31mb\nerror: fake` is no host name ü");
         assert_eq!(finding.to_string(), r"error[name-left-out]: `a\u{1b}[31mb\nerror: fake` is no host name ü");
+    }
+
+    #[test]
+    fn only_an_error_about_the_object_refuses_it() {
+        let key = RecordId::object(RecordKind::Service, NamespacedName::new("shop", "web"));
+        let wrong = || Finding::new(FindingCode::WrongObject, "must be a string");
+        let record = wrong().with_subject(&key);
+        assert_eq!((record.refused_record(), record.refused_domain()), (Some(key.clone()), None));
+        assert_eq!(record.object.as_deref(), Some("ServiceDNSRecord shop/web"));
+        let domain = wrong().with_subject(ObjectRef::domain("fed", "galactic"));
+        assert_eq!(domain.refused_domain(), Some(NamespacedName::new("fed", "galactic")));
+        for other in [
+            domain,
+            wrong().with_severity(Severity::Warning).with_subject(&key),
+            Finding::new(FindingCode::LocalityMissing, "").with_subject(&key),
+            wrong().with_subject(ObjectKey::member(&"c1".into(), ResourceKind::Service, "shop", "web")),
+            wrong().about(&key),
+        ] {
+            assert_eq!(other.refused_record(), None, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn hints_list_unreadable_input_that_may_be_the_cause() {
+        let file = "host/shop.yaml".into();
+        let wrong = || Finding::new(FindingCode::WrongObject, "is missing").at(&file, 8, 0);
+        let key = ObjectKey::host(ResourceKind::ServiceRecord, "shop", "web");
+        let findings = [
+            Finding::new(FindingCode::Syntax, "expected value").at(&file, 3, 1),
+            wrong().with_subject(&key).field("spec.domainRef").help("add `domainRef: galactic`"),
+            wrong().with_severity(Severity::Warning).with_subject(&key),
+            wrong().with_subject(ObjectKey::member(&"ohio-1".into(), ResourceKind::Service, "shop", "cart")),
+            wrong().with_subject(ObjectRef::domain("fed", "galactic")),
+            Finding::new(FindingCode::LocalityMissing, "").with_subject(ObjectKey::host(
+                ResourceKind::Cluster,
+                "fed",
+                "c1",
+            )),
+        ];
+        let name = |text| OwnerName::parse(text).expect("a name");
+        let record = "host/shop.yaml:8: error[wrong-object]: ServiceDNSRecord shop/web: spec.domainRef: is missing; add \
+                      `domainRef: galactic`";
+        let syntax = "host/shop.yaml:3:1: error[syntax]: expected value";
+        let domain = "host/shop.yaml:8: error[wrong-object]: Domain fed/galactic: is missing";
+        let web = name("web.shop.galactic.svc.example.com");
+        assert_eq!(hints(&web, true, &findings), [record]);
+        assert_eq!(hints(&web, false, &findings), [record]);
+        // It could be the dnsPrefix of the record.
+        assert_eq!(hints(&name("www.example.com"), true, &findings), [syntax, record, domain]);
+        let cart = name("cart.shop.galactic.svc.example.com");
+        let service = "host/shop.yaml:8: error[wrong-object]: Service shop/cart in ohio-1: is missing";
+        assert_eq!(hints(&cart, false, &findings), [service]);
+        assert_eq!(hints(&name("example.com"), false, &findings), Vec::<String>::new());
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::Diagnostic;
+use super::Finding;
 
 /// Most findings that are listed for one file.
 const MAX_FINDINGS: usize = 10_000;
@@ -11,34 +11,33 @@ const MAX_FINDINGS: usize = 10_000;
 /// The findings about one file. Those past the limit are counted in one last finding.
 #[derive(Debug, Default)]
 pub struct LimitedFindings {
-    listed: Vec<Diagnostic>,
+    listed: Vec<Finding>,
     omitted: usize,
     /// The first of the most severe omitted findings.
-    worst: Option<Diagnostic>,
+    worst: Option<Finding>,
 }
 
 impl LimitedFindings {
     /// Adds a finding.
-    pub fn push(&mut self, finding: impl Into<Diagnostic>) {
-        let diagnostic = finding.into();
+    pub fn push(&mut self, finding: Finding) {
         if self.listed.len() < MAX_FINDINGS {
-            return self.listed.push(diagnostic);
+            return self.listed.push(finding);
         }
         self.omitted += 1;
-        if self.worst.as_ref().is_none_or(|worst| diagnostic.severity < worst.severity) {
-            self.worst = Some(diagnostic);
+        if self.worst.as_ref().is_none_or(|worst| finding.severity < worst.severity) {
+            self.worst = Some(finding);
         }
     }
 
     /// Returns the findings in the order in which they were added.
-    pub fn finish<T: From<Diagnostic>>(self) -> Vec<T> {
+    pub fn finish(self) -> Vec<Finding> {
         let summary = self.worst.map(|worst| {
             let file: Arc<str> = worst.place.as_ref().map(|place| place.file.clone()).unwrap_or_default();
-            let finding = Diagnostic::new(worst.reason, format!("only the first {MAX_FINDINGS} findings are listed"));
+            let finding = Finding::new(worst.reason, format!("only the first {MAX_FINDINGS} findings are listed"));
             let help = format!("fix them to see the other {}", self.omitted);
             finding.with_severity(worst.severity).at(&file, 0, 0).help(help)
         });
-        self.listed.into_iter().chain(summary).map(T::from).collect()
+        self.listed.into_iter().chain(summary).collect()
     }
 }
 

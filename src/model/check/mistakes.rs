@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use mcdns_dns::{OwnerName, RecordType};
 
 use super::{Finding, FindingCode, Reason, Severity, shorten};
-use crate::check::Diagnostic;
 
 /// What is wrong with a value, and its likely correction.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,8 +22,8 @@ impl Mistake {
     }
 
     /// Returns it as a diagnostic.
-    pub fn diagnostic(self, reason: Reason, severity: Severity) -> Diagnostic {
-        Diagnostic { reason, ..self.finding(reason.code(), severity).into() }
+    pub fn diagnostic(self, reason: Reason, severity: Severity) -> Finding {
+        Finding { reason, ..self.finding(reason.code(), severity).into() }
     }
 
     /// Returns it as a finding.

@@ -1,7 +1,7 @@
 //! Findings: what is wrong or doubtful, where, and what to do about it.
 
+mod code;
 mod columns;
-mod diagnostic;
 mod finding;
 mod limit;
 mod messages;
@@ -11,9 +11,9 @@ pub mod checklist;
 pub mod delegation;
 pub mod mistakes;
 
+pub use code::{FindingCode, Severity};
 pub use columns::{EventRule, OutageRank, Topic};
-pub use diagnostic::{Cause, Diagnostic, Retained, hints};
-pub use finding::{Finding, FindingCode, Place, Severity};
+pub use finding::{Cause, Finding, Place, Retained, hints};
 pub use limit::LimitedFindings;
 pub use messages::{OneLine, causes, escape_invisible, nearest, said, shorten, suggestion};
 pub use reason::Reason;

@@ -11,10 +11,10 @@
 //!
 //! 1. Add a row below its code, with a comment that explains it to users. `columns.rs` has the values and defaults of
 //!    the columns.
-//! 2. Create a `Diagnostic` with a subject and a `help` text where the problem is detected. It has the severity of its
+//! 2. Create a `Finding` with a subject and a `help` text where the problem is detected. It has the severity of its
 //!    code, unless you set another. Keep running counts and durations out of the message, because the leader sends an
 //!    Event whenever the text changes.
-//! 3. If the problem leaves data of the server out of date, call `mark_stale`, or create it with `Diagnostic::stale`.
+//! 3. If the problem leaves data of the server out of date, call `mark_stale`, or create it with `Finding::stale`.
 //!    `/readyz` then shows it as a `stale` line, and `mcdns_stale_sources` counts it.
 //! 4. Return it with the engine's findings, or in a component's `SourceStatus`, while the problem lasts.
 //!    `src/runtime/problems.rs` does the rest.

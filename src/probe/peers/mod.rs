@@ -13,7 +13,7 @@ use std::{
 };
 
 use mcdns_config::{ProbeSettings, Settings};
-use mcdns_model::check::{Diagnostic, Reason, Severity};
+use mcdns_model::check::{Finding, Reason, Severity};
 use tokio::{
     sync::watch,
     task::{JoinSet, spawn_blocking},
@@ -105,6 +105,6 @@ async fn reread(settings: Arc<ProbeSettings>, shared: Arc<Shared>, credentials: 
     }
 }
 
-fn warning(reason: Reason, message: String) -> Diagnostic {
-    Diagnostic::new(reason, message).with_severity(Severity::Warning)
+fn warning(reason: Reason, message: String) -> Finding {
+    Finding::new(reason, message).with_severity(Severity::Warning)
 }

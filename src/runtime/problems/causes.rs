@@ -49,6 +49,6 @@ pub(super) fn link(problems: &mut [Problem], readers: &SortedMap<Cause, Cause>) 
     let links: Vec<_> = counted().filter_map(|(index, one)| Some((index, parent_of(one)?))).collect();
     for (child, parent) in links.into_iter().filter(|(child, parent)| child != parent) {
         problems[child].parent = Some(parent);
-        problems[parent].diagnostic.finding.severity = problems[parent].severity.min(problems[child].severity);
+        problems[parent].diagnostic.severity = problems[parent].severity.min(problems[child].severity);
     }
 }

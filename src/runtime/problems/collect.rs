@@ -5,7 +5,7 @@ use std::sync::Arc;
 use mcdns_config::AcceptedWarning;
 use mcdns_model::{
     ClusterName, Timestamp,
-    check::{Cause, Diagnostic, FindingCode, Reason, Severity},
+    check::{Cause, Finding, FindingCode, Reason, Severity},
     collections::{SortedMap, SortedSet},
     health::Health,
 };
@@ -31,7 +31,7 @@ impl RuntimeHandle {
     }
 
     /// Builds the problem list. `of_engine`, if set, is used instead of the engine's cached findings.
-    pub(crate) fn build_problems(&self, state: &State, of_engine: Option<Vec<Diagnostic>>) -> ProblemList {
+    pub(crate) fn build_problems(&self, state: &State, of_engine: Option<Vec<Finding>>) -> ProblemList {
         let now = crate::now();
         let mut list = ProblemList::collect(state, of_engine, now);
         list.add_publishers(self, state);
@@ -47,7 +47,7 @@ impl State {
 }
 
 impl ProblemList {
-    fn collect(state: &State, of_engine: Option<Vec<Diagnostic>>, now: Timestamp) -> Self {
+    fn collect(state: &State, of_engine: Option<Vec<Finding>>, now: Timestamp) -> Self {
         let mut list = Self { summaries: summaries(state), regions: regions(state), ..Self::default() };
         list.add(SERVER, of_server(state, now));
         if list.iter().all(|one| one.reason != Reason::ServerNotReady) {
@@ -64,20 +64,20 @@ impl ProblemList {
     }
 
     /// Gives each problem the help of the advice that has its reason, its subject and its DNS name.
-    fn apply_advice(&mut self, all: &[Diagnostic]) {
+    fn apply_advice(&mut self, all: &[Finding]) {
         for advice in all {
             for Problem { diagnostic, .. } in &mut self.problems {
                 if diagnostic.reason == advice.reason
                     && diagnostic.subject == advice.subject
                     && diagnostic.dns_name == advice.dns_name
                 {
-                    diagnostic.finding.help.clone_from(&advice.help);
+                    diagnostic.help.clone_from(&advice.help);
                 }
             }
         }
     }
 
-    pub(super) fn add(&mut self, source: SourceId, findings: impl IntoIterator<Item = Diagnostic>) {
+    pub(super) fn add(&mut self, source: SourceId, findings: impl IntoIterator<Item = Finding>) {
         self.problems.extend(findings.into_iter().map(|finding| Problem::new(source, finding)));
     }
 
@@ -86,7 +86,7 @@ impl ProblemList {
         outages::rate(&mut self.problems, state, now);
         for Problem { diagnostic, check, .. } in &mut self.problems {
             if accepted.iter().any(|entry| entry.matches(diagnostic)) {
-                diagnostic.finding.severity = Severity::Info;
+                diagnostic.severity = Severity::Info;
             }
             if matches!(diagnostic.reason, Reason::DnsServiceNotChecked | Reason::DelegationNotChecked) {
                 append(self.summaries.entry(check.clone()).or_default(), &diagnostic.headline());
@@ -125,7 +125,7 @@ impl ProblemList {
     pub(super) fn widespread_failure<'a>(
         &'a self,
         workloads: impl Iterator<Item = (&'a str, &'a str)>,
-    ) -> Option<Diagnostic> {
+    ) -> Option<Finding> {
         use FindingCode::{AllDown, DomainMissing, HostNameUnresolved, NoTargets, NotPublished};
         let failing = self.iter().filter(|one| {
             one.severity == Severity::Error
@@ -143,7 +143,7 @@ impl ProblemList {
                 return None;
             }
         }
-        let finding = Diagnostic::new(Reason::MostNamesFailing, "most workloads are failing, in several namespaces");
+        let finding = Finding::new(Reason::MostNamesFailing, "most workloads are failing, in several namespaces");
         let help = "look in `mcdns findings` for a common cause, such as a gateway, a firewall or a Domain";
         Some(finding.with_severity(Severity::Error).help(help))
     }
@@ -179,7 +179,7 @@ fn summaries(state: &State) -> SortedMap<Topic, String> {
     plain.into_iter().map(|topic| (topic, String::new())).chain(described).collect()
 }
 
-fn of_server(state: &State, now: Timestamp) -> Vec<Diagnostic> {
+fn of_server(state: &State, now: Timestamp) -> Vec<Finding> {
     let (status, snapshot) = (state.status(now), state.catalog.store().load());
     let ServerReadiness { is_ready, summary, mut problems, .. } =
         ServerReadiness::of(&status, &snapshot, state.unready_reason());
@@ -189,22 +189,21 @@ fn of_server(state: &State, now: Timestamp) -> Vec<Diagnostic> {
         } else {
             "if this lasts, correct the other errors, or else read the server's log"
         };
-        problems.push(Diagnostic::new(Reason::ServerNotReady, summary).help(help));
+        problems.push(Finding::new(Reason::ServerNotReady, summary).help(help));
     }
     problems.extend(state.unread_data());
     problems.extend(state.diverged_zones(now));
     if snapshot.zones().len() == 0 {
-        problems
-            .push(Diagnostic::new(Reason::NoZones, "there is no zone, so every query is refused").help(CREATE_DOMAIN));
+        problems.push(Finding::new(Reason::NoZones, "there is no zone, so every query is refused").help(CREATE_DOMAIN));
     }
     problems
 }
 
-fn of_members(state: &State) -> Vec<Diagnostic> {
+fn of_members(state: &State) -> Vec<Finding> {
     let mut findings = Vec::new();
     if state.engine().inspect().lacks_members() {
         let help = "run `mcdns join NAME`, or set hostMember.name in the chart";
-        findings.push(Diagnostic::new(Reason::NoMembers, "no member is joined").help(help));
+        findings.push(Finding::new(Reason::NoMembers, "no member is joined").help(help));
     }
     for (name, cluster) in state.engine().facts().cluster_states() {
         if cluster.health != Health::Ready || !state.is_outdated(name, cluster.site.as_ref()) {
@@ -217,7 +216,7 @@ fn of_members(state: &State) -> Vec<Diagnostic> {
             None => ("mcdns".to_owned(), "check its API server and the token of mcdns; the log has the error"),
         };
         let message = format!("{reader} cannot read all of cluster {name}, so answers may be out of date");
-        let finding = Diagnostic::new(Reason::MemberOutdated, message).with_severity(Severity::Warning).help(help);
+        let finding = Finding::new(Reason::MemberOutdated, message).with_severity(Severity::Warning).help(help);
         findings.push(finding.about(format!("member {name}")).caused_by(Cause::Cluster(name.clone())));
     }
     findings

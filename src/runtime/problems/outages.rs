@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use mcdns_engine::ServedWorkloads;
 use mcdns_model::{
     ObjectKey, ResourceKind, Timestamp,
-    check::{Cause, Diagnostic, FindingCode, Reason, Severity},
+    check::{Cause, FindingCode, Reason, Severity},
     collections::SortedMap,
     health::{ClusterPhase, is_access_failure},
     units::clock_time,
@@ -29,23 +29,23 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
         if let Some(&name) = diagnostic.key().and_then(|key| by_key.get(key)) {
             diagnostic.cause = Some(Cause::Cluster(name.clone()));
         }
-        let Diagnostic { finding, reason, cause: Some(Cause::Cluster(name)), .. } = diagnostic else { continue };
-        let Some(cluster) = clusters.get(&*name) else { continue };
-        let is_unready = finding.code == FindingCode::ClusterUnready;
-        let workloads = || served.get(&*name).copied().unwrap_or_default();
+        let Some(Cause::Cluster(name)) = diagnostic.cause.clone() else { continue };
+        let Some(cluster) = clusters.get(&name) else { continue };
+        let is_unready = diagnostic.code == FindingCode::ClusterUnready;
+        let workloads = || served.get(&name).copied().unwrap_or_default();
         // A cordon would take a healthy cluster out of service, and outlast the repair.
         let ready_reason = cluster.fact().ready.as_ref().and_then(|ready| ready.reason.as_deref());
         let may_be_lost = !ready_reason.is_some_and(is_access_failure);
         // A cluster from a file has no object in a host cluster that a cordon could change.
         let target = if cluster.is_from_file() { " --admin ADDR:PORT" } else { "" };
         match cluster.phase {
-            ClusterPhase::Cordoned if *reason != Reason::MemberUnread => finding.severity = Severity::Info,
-            ClusterPhase::Returning { .. } if is_unready => finding.severity = Severity::Error,
+            ClusterPhase::Cordoned if diagnostic.reason != Reason::MemberUnread => diagnostic.severity = Severity::Info,
+            ClusterPhase::Returning { .. } if is_unready => diagnostic.severity = Severity::Error,
             ClusterPhase::GraceOver | ClusterPhase::CheckFailed if is_unready => {
-                finding.severity = Severity::Error;
+                diagnostic.severity = Severity::Error;
                 if may_be_lost {
-                    let cordon = format!("if it will stay down, {}", cordon_advice(name, target, workloads()));
-                    append(finding.help.get_or_insert_default(), &cordon);
+                    let cordon = format!("if it will stay down, {}", cordon_advice(&name, target, workloads()));
+                    append(diagnostic.help.get_or_insert_default(), &cordon);
                 }
             }
             ClusterPhase::InGrace { until } if is_unready && workloads().movable > 0 => {
@@ -54,16 +54,16 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
                     count => format!("{count} workloads still get traffic"),
                 };
                 let mut help = format!("{traffic} there until {}", clock_time(until, now));
-                if let Some(repair) = &finding.help {
+                if let Some(repair) = &diagnostic.help {
                     append(&mut help, repair);
                 }
                 if may_be_lost {
                     append(
                         &mut help,
-                        &format!("to move the traffic now, {}", cordon_advice(name, target, workloads())),
+                        &format!("to move the traffic now, {}", cordon_advice(&name, target, workloads())),
                     );
                 }
-                finding.help = Some(help);
+                diagnostic.help = Some(help);
             }
             _ => {}
         }

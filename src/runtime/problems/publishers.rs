@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    check::{Diagnostic, FindingCode, Reason, Severity},
+    check::{Finding, FindingCode, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
 };
 use mcdns_plan::{HeldWhy, Ownership, SkipReason};
@@ -26,7 +26,7 @@ impl ProblemList {
         let Some(publishing) = runtime.publishing() else {
             if runtime.has_publishers() {
                 let message = "the publishers have not started, because the sources have not been read";
-                self.add(SERVER, [Diagnostic::new(Reason::PublishersNotStarted, message).help(WAIT)]);
+                self.add(SERVER, [Finding::new(Reason::PublishersNotStarted, message).help(WAIT)]);
             } else {
                 self.summaries.insert(Topic::Publishing, "no publisher".to_owned());
             }
@@ -95,10 +95,10 @@ fn is_compared(report: &ZoneReport) -> bool {
 }
 
 /// Returns why changes have not been written yet.
-fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Diagnostic> {
+fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Finding> {
     let (to, mut findings) = (format!("{} at {}", report.zone, report.publisher), Vec::new());
     if report.last_error.is_none() && !is_compared(report) {
-        findings.push(Diagnostic::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(WAIT));
+        findings.push(Finding::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(WAIT));
     }
     for held in &report.held {
         let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.summary());
@@ -112,21 +112,21 @@ fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Diagnos
         let finding = match handle.held_teams(&held.checksum).only {
             Some(namespace) => {
                 let message = format!("{message}; all of them follow from changes in namespace {namespace}");
-                Diagnostic::new(FindingCode::PublishHeld, message).with_severity(Severity::Warning)
+                Finding::new(FindingCode::PublishHeld, message).with_severity(Severity::Warning)
             }
-            None => Diagnostic::new(FindingCode::PublishHeld, message),
+            None => Finding::new(FindingCode::PublishHeld, message),
         };
         findings.push(finding.help(help));
     }
     if backlog > LONG_BACKLOG && report.last_error.is_none() {
         let message = format!("{to}: the queued changes take more than {LONG_BACKLOG} s");
-        findings.push(Diagnostic::new(Reason::PublishBacklog, message).help("`mcdns plan` lists them"));
+        findings.push(Finding::new(Reason::PublishBacklog, message).help("`mcdns plan` lists them"));
     }
     findings
 }
 
 /// Returns a warning for each namespace whose changes wait because of a hold.
-fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
+fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Finding> {
     let mut findings = Vec::new();
     for held in &report.held {
         for (name, object) in handle.held_teams(&held.checksum).first_names.into_values() {
@@ -146,7 +146,7 @@ fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
                 ),
             };
             let help = format!("if the {action} is intended, have an operator run `mcdns release {}`", held.checksum);
-            let finding = Diagnostic::new(Reason::StillInEffect, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::StillInEffect, message).with_severity(Severity::Warning);
             findings.push(finding.with_subject(object).help(help));
         }
     }
@@ -155,7 +155,7 @@ fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Diagnostic> {
 
 /// Returns a finding for each record with a name that exceeds the provider's quota for the zone, unless the provider
 /// has refused that name, which has a finding of its own.
-fn names_over_quota(usage: &ZoneUsage, report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Diagnostic> {
+fn names_over_quota(usage: &ZoneUsage, report: &ZoneReport, publishing: &Publishing, state: &State) -> Vec<Finding> {
     let Some(view) = publishing.views().engine(state.engine(), &report.publisher) else { return Vec::new() };
     let refused: BTreeSet<_> = report.quarantined.iter().map(|one| &one.owner).collect_btree();
     let mut records = SortedMap::new();
@@ -167,13 +167,13 @@ fn names_over_quota(usage: &ZoneUsage, report: &ZoneReport, publishing: &Publish
     let findings = records.into_iter().map(|(record, name)| {
         let message = format!("{name} is not published at {}, because its hosted zone is full", report.publisher);
         let help = "remove unused names, or ask an operator to have the quota of record sets raised";
-        Diagnostic::new(Reason::NameOverQuota, message).with_severity(Severity::Error).with_subject(&record).help(help)
+        Finding::new(Reason::NameOverQuota, message).with_severity(Severity::Error).with_subject(&record).help(help)
     });
     findings.collect()
 }
 
 /// Addresses a notice to the record that has its name, or else to the Domain.
-fn about_owner(notice: NameNotice, report: &ZoneReport, publishing: &Publishing, state: &State) -> Diagnostic {
+fn about_owner(notice: NameNotice, report: &ZoneReport, publishing: &Publishing, state: &State) -> Finding {
     let view = publishing.views().engine(state.engine(), &report.publisher);
     match view.and_then(|view| view.owner_of(&notice.name)) {
         Some(record) => notice.finding.with_subject(&record),
@@ -183,12 +183,7 @@ fn about_owner(notice: NameNotice, report: &ZoneReport, publishing: &Publishing,
 
 /// Returns findings for the names that were not published: one per blocked delegation, and one per record and reason.
 /// Names that belong to no record are reported on the Domain. Those that `notices` explain are left out.
-fn skipped_names(
-    report: &ZoneReport,
-    notices: &[NameNotice],
-    publishing: &Publishing,
-    state: &State,
-) -> Vec<Diagnostic> {
+fn skipped_names(report: &ZoneReport, notices: &[NameNotice], publishing: &Publishing, state: &State) -> Vec<Finding> {
     let (engine, ZoneReport { publisher, zone, .. }) = (state.engine(), report);
     let view = publishing.views().engine(engine, publisher);
     let explained: BTreeSet<_> = notices.iter().filter(|one| one.explains_skip).map(|one| &one.name).collect_btree();
@@ -216,7 +211,7 @@ fn skipped_names(
         };
         if publishing.delegations().any(|(one, delegated, _)| one == publisher && delegated == name) {
             let finding =
-                Diagnostic::new(Reason::DelegationBlocked, format!("the delegation of {name} at {publisher}: {why}"));
+                Finding::new(Reason::DelegationBlocked, format!("the delegation of {name} at {publisher}: {why}"));
             let help = match why {
                 SkipReason::NotOurs(_) => remedy(&why).to_owned(),
                 SkipReason::Unsettled(_) => {
@@ -237,7 +232,7 @@ fn skipped_names(
     }
     for ((record, reason, severity), (name, why, count)) in groups {
         let more = if count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
-        let finding = Diagnostic::new(reason, format!("{zone} at {publisher}: {name} is skipped{more}: {why}"));
+        let finding = Finding::new(reason, format!("{zone} at {publisher}: {name} is skipped{more}: {why}"));
         let finding = finding.with_severity(severity).help(remedy(&why));
         findings.push(match record {
             Some(record) => finding.with_subject(&record),

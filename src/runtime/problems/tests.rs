@@ -7,9 +7,9 @@ use mcdns_model::{
 
 use super::*;
 
-fn workload(namespace: &str, name: &str, severity: Severity) -> Diagnostic {
+fn workload(namespace: &str, name: &str, severity: Severity) -> Finding {
     let key = ObjectKey::host(ResourceKind::ServiceRecord, namespace, name);
-    Diagnostic::new(Reason::NoUsableTarget, "is down").with_severity(severity).with_subject(key)
+    Finding::new(Reason::NoUsableTarget, "is down").with_severity(severity).with_subject(key)
 }
 
 fn cluster() -> Cause {
@@ -20,11 +20,11 @@ fn site() -> Cause {
     Cause::Site("tokyo".into())
 }
 
-fn outage(reason: Reason, cause: Cause) -> Diagnostic {
-    Diagnostic::new(reason, reason.as_str()).with_severity(Severity::Warning).caused_by(cause)
+fn outage(reason: Reason, cause: Cause) -> Finding {
+    Finding::new(reason, reason.as_str()).with_severity(Severity::Warning).caused_by(cause)
 }
 
-fn list(findings: impl IntoIterator<Item = Diagnostic>) -> ProblemList {
+fn list(findings: impl IntoIterator<Item = Finding>) -> ProblemList {
     let mut list = ProblemList::default();
     list.add(SourceId::ENGINE, findings);
     causes::link(&mut list.problems, &[(cluster(), site())].into());
@@ -94,7 +94,7 @@ fn copies_that_differ_concern_the_owner_of_the_object() {
         (ResourceKind::Drain, None),
     ] {
         for reason in [Reason::CopiesDiffer, Reason::CopySuperseded, Reason::CopyFallback] {
-            let finding = Diagnostic::new(reason, "").with_subject(ObjectKey::host(kind, "shop", "web"));
+            let finding = Finding::new(reason, "").with_subject(ObjectKey::host(kind, "shop", "web"));
             assert_eq!(Problem::new(SourceId::ENGINE, finding).namespace(), expected, "{reason:?} of {kind:?}");
         }
     }
@@ -103,7 +103,7 @@ fn copies_that_differ_concern_the_owner_of_the_object() {
 #[test]
 fn zones_without_a_delegation_are_noted_once_and_keep_the_verdict() {
     let undelegated =
-        |zone| Diagnostic::new(Reason::NotDelegated, "").with_severity(Severity::Info).about(format!("zone {zone}"));
+        |zone| Finding::new(Reason::NotDelegated, "").with_severity(Severity::Info).about(format!("zone {zone}"));
     for (zones, expected) in [
         (&["a.test"][..], "zone a.test is not delegated to mcdns; "),
         (&["a.test", "b.test", "c.test"], "zone a.test and 2 other zones are not delegated to mcdns; "),
@@ -133,7 +133,7 @@ fn the_subject_decides_the_check_if_the_reason_has_no_topic() {
         (Reason::InvalidField, ResourceKind::TrafficPolicy, Topic::Names),
         (FindingCode::ZoneTarget.into(), ResourceKind::Domain, Topic::NameServers),
     ] {
-        let finding = Diagnostic::new(reason, "").with_subject(ObjectKey::host(kind, "shop", "web"));
+        let finding = Finding::new(reason, "").with_subject(ObjectKey::host(kind, "shop", "web"));
         assert_eq!(topic_of(&finding, SourceId("kubernetes")), expected, "{finding:?}");
     }
 }
@@ -141,14 +141,14 @@ fn the_subject_decides_the_check_if_the_reason_has_no_topic() {
 #[test]
 fn an_edit_that_denies_names_alerts_the_operators() {
     let domain = ObjectKey::host(ResourceKind::Domain, "kube-federation-system", "galactic");
-    let list = list([Diagnostic::new(Reason::EditDeniesNames, "denies names").with_subject(domain)]);
+    let list = list([Finding::new(Reason::EditDeniesNames, "denies names").with_subject(domain)]);
     assert_eq!(list.check_verdicts(&Audience::Installation), [("Domains".to_owned(), Verdict::Error)]);
     assert!(list.iter().all(Problem::needs_alert));
 }
 
 #[test]
 fn a_failover_is_listed_before_warnings_that_move_no_traffic() {
-    let warning = |reason, name: &str| Diagnostic { reason, ..workload("shop", name, Severity::Warning) };
+    let warning = |reason, name: &str| Finding { reason, ..workload("shop", name, Severity::Warning) };
     let harmless = (0..6).map(|index| warning(Reason::TtlDefeatsCheck, &format!("a{index}")));
     let list = list(harmless.chain([warning(Reason::FailedOver, "web")]));
     let audience = Audience::Namespaces(Some("shop".into()));

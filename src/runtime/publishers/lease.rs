@@ -6,7 +6,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope,
-    check::{Diagnostic, Reason, shorten},
+    check::{Finding, Reason, shorten},
     collections::CollectBTree as _,
     site::{Contact, Link},
 };
@@ -77,7 +77,7 @@ pub(super) fn finding(
     state: &State,
     manager: &ManagerId,
     (publisher, zone, lease): &(String, OwnerName, LeaseStatus),
-) -> Option<Diagnostic> {
+) -> Option<Finding> {
     if lease.is_excluded {
         let holder = lease.holder.as_ref().map_or("another site".to_owned(), |name| format!("site {}", shorten(name)));
         let (problem, command) = if lease.arbiter == Arbiter::Coordinator && state.sites().roster.is_linked() {
@@ -89,17 +89,17 @@ pub(super) fn finding(
         let record = record_name(manager, zone)?;
         let help =
             format!("run `mcdns {command}`; if no other site publishes any longer, delete the record {record} there");
-        return Some(Diagnostic::new(Reason::LeaseExcluded, message).help(help));
+        return Some(Finding::new(Reason::LeaseExcluded, message).help(help));
     }
     if let Some(error) = lease.error.as_ref().filter(|_| lease.is_unstored) {
         let message = format!("{zone} at {publisher}: the lease record cannot be read or stored: {error}");
         let help = "correct the provider; without a lease, only failed addresses change whenever a server is silent";
-        return Some(Diagnostic::new(Reason::LeaseNotStored, message).help(help));
+        return Some(Finding::new(Reason::LeaseNotStored, message).help(help));
     }
     if lease.gap == Some(Gap::Link) {
         let message = format!("{zone} at {publisher}: the lease names a newer link than any Site in this host");
         let help = "run `mcdns link CONTEXT...` for all sites; if the Site was deleted on purpose, run `mcdns unlink SITE --force`";
-        return Some(Diagnostic::new(Reason::LeaseLinkMissing, message).help(help));
+        return Some(Finding::new(Reason::LeaseLinkMissing, message).help(help));
     }
     if lease.gap.is_some() || !lease.behind.is_empty() {
         let sites = shorten(&lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", "));
@@ -114,7 +114,7 @@ pub(super) fn finding(
             Some(Gap::Records) | None => format!("no address of {sites} is added; the last report may be outdated"),
         };
         let message = format!("{zone} at {publisher}: {problem}");
-        return Some(Diagnostic::new(Reason::LeaseBehind, message).help(help));
+        return Some(Finding::new(Reason::LeaseBehind, message).help(help));
     }
     let coordinator = lease.holder.as_ref().filter(|_| lease.arbiter == Arbiter::Coordinator)?;
     let header = state.sites().roster.peers().get(coordinator)?.header()?;
@@ -122,6 +122,6 @@ pub(super) fn finding(
         let message = format!(
             "{zone} at {publisher}: only the coordinator, {coordinator}, may publish, and lacks this publisher"
         );
-        Diagnostic::new(Reason::PublisherNotAtCoordinator, message).help("add it to publish.to at the coordinator")
+        Finding::new(Reason::PublisherNotAtCoordinator, message).help("add it to publish.to at the coordinator")
     })
 }

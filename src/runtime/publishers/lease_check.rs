@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_model::check::{Finding, Reason};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{Destination, lease::record_name};
 use tokio::time::{sleep, timeout};
@@ -70,7 +70,7 @@ async fn until_absent(runtime: &RuntimeHandle, destination: &Destination, manage
         "run `mcdns link CONTEXT...` for all sites, with --replace if this cluster was rebuilt; if no other site is left, delete \
          the record {record} there"
     );
-    let status = SourceStatus::with_findings([Diagnostic::new(Reason::LeaseExcluded, message).help(help)]);
+    let status = SourceStatus::with_findings([Finding::new(Reason::LeaseExcluded, message).help(help)]);
     runtime.report_status(SOURCE, SourceStatus { gaps: vec![Gap::Lease { is_found: true }], ..status });
     loop {
         sleep(READ_PERIOD).await;

@@ -7,7 +7,7 @@ use std::fmt;
 
 use mcdns_model::{
     ObjectKey, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     site::SiteName,
 };
 
@@ -69,9 +69,9 @@ impl Conflict {
         }
     }
 
-    pub(super) fn finding(&self, key: &ObjectKey) -> Diagnostic {
+    pub(super) fn finding(&self, key: &ObjectKey) -> Finding {
         let reason = if self.is_superseded() { Reason::CopySuperseded } else { Reason::CopiesDiffer };
-        Diagnostic::new(reason, self.to_string()).with_subject(key).with_severity(Severity::Warning).help(self.remedy())
+        Finding::new(reason, self.to_string()).with_subject(key).with_severity(Severity::Warning).help(self.remedy())
     }
 }
 
@@ -107,10 +107,10 @@ impl Fallback {
         Self { from, to, until: now.plus_seconds(FALLBACK_SECONDS) }
     }
 
-    pub(super) fn finding(&self, key: &ObjectKey) -> Diagnostic {
+    pub(super) fn finding(&self, key: &ObjectKey) -> Finding {
         let Self { from, to, .. } = self;
         let message = format!("the copy at site {from} is gone, so the different one at site {to} is in force");
-        Diagnostic::new(Reason::CopyFallback, message).with_subject(key).with_severity(Severity::Warning).help(format!(
+        Finding::new(Reason::CopyFallback, message).with_subject(key).with_severity(Severity::Warning).help(format!(
             "if that is not intended, apply your own copy, or delete the one at site {to}; if that site is gone for \
              good, run `mcdns unlink {to} --no-copy`"
         ))

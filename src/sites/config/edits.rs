@@ -14,7 +14,7 @@ use std::{mem::take, sync::Arc};
 use mcdns_engine::Engine;
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind,
-    check::{Diagnostic, Retained},
+    check::{Finding, Retained},
     collections::SortedMap,
     site::{Statement, StatementKey, config},
 };
@@ -36,7 +36,7 @@ struct Refusal {
     edit: Edit,
     before: AcceptedSpec,
     /// `None` for an invalid spec, which its source reports.
-    finding: Option<Diagnostic>,
+    finding: Option<Finding>,
 }
 
 /// The current version of an object.
@@ -85,7 +85,7 @@ impl TrafficEdits {
     }
 
     /// Returns one error for each refused edit that has a valid spec.
-    pub fn findings(&self) -> impl Iterator<Item = &Diagnostic> {
+    pub fn findings(&self) -> impl Iterator<Item = &Finding> {
         self.refused.values().filter_map(|refusal| refusal.finding.as_ref())
     }
 
@@ -160,13 +160,7 @@ impl Edit {
     }
 
     /// Returns the error if the spec is valid, but must not replace `before`.
-    fn finding(
-        &self,
-        engine: &Engine,
-        key: &ObjectKey,
-        before: &Resource,
-        has_all_clusters: bool,
-    ) -> Option<Diagnostic> {
+    fn finding(&self, engine: &Engine, key: &ObjectKey, before: &Resource, has_all_clusters: bool) -> Option<Finding> {
         if !self.is_valid {
             return None;
         }

@@ -30,7 +30,7 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use mcdns_engine::{Engine, ForeignFailovers, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
-    check::Diagnostic,
+    check::Finding,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     site::{
         CopyMode, SiteName,
@@ -258,7 +258,7 @@ impl SharedConfig {
     }
 
     /// Returns one warning for each conflict and each recent fallback.
-    pub fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self) -> Vec<Finding> {
         let conflicts = self.conflicts().map(|(key, conflict)| conflict.finding(key));
         conflicts.chain(self.fallbacks.iter().map(|(key, fallback)| fallback.finding(key))).collect()
     }

@@ -9,7 +9,7 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 use mcdns_engine::{OwnReading, Remote, RemoteCluster};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, Object, ObjectKey, Resource, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, StableSort as _},
     report::ListState,
     site::{Contact, SiteName},
@@ -82,7 +82,7 @@ pub(super) fn select_clusters(
     own: &BTreeMap<ClusterName, OwnReading>,
     sites: &SortedMap<SiteName, SiteEntries>,
     failed_checks: &[ClusterName],
-) -> (Remote, Vec<Diagnostic>) {
+) -> (Remote, Vec<Finding>) {
     let mut by_name: SortedMap<&ClusterName, Vec<Reading<'_>>> = SortedMap::new();
     let others =
         sites.iter().filter_map(|(site, entries)| Some(peer_readings(site, roster.peers().get(site)?, entries)));
@@ -190,7 +190,7 @@ fn peer_readings<'a>(
 }
 
 /// If different clusters share a name, keeps only the readings of one: the best ranked, and then the oldest.
-fn resolve_name_collision(group: &mut Vec<Reading<'_>>) -> Vec<Diagnostic> {
+fn resolve_name_collision(group: &mut Vec<Reading<'_>>) -> Vec<Finding> {
     let identified = group.iter().filter(|reading| reading.fact.identity.is_some());
     let owner = identified
         .min_by_key(|reading| (reading.rank(), reading.object.created.is_none(), reading.object.created, reading.site));
@@ -200,15 +200,15 @@ fn resolve_name_collision(group: &mut Vec<Reading<'_>>) -> Vec<Diagnostic> {
     let findings = others.map(|other| {
         let message =
             format!("its cluster {name} is ignored, because site {site} has a different cluster of that name");
-        let finding = Diagnostic::new(Reason::ClusterNameTaken, message).with_severity(Severity::Error);
+        let finding = Finding::new(Reason::ClusterNameTaken, message).with_severity(Severity::Error);
         finding.about(format!("Site {}", other.site)).help("join one of the two clusters under another name")
     });
     findings.collect()
 }
 
-fn different_names_finding(first: &Reading<'_>, other: &Reading<'_>) -> Diagnostic {
+fn different_names_finding(first: &Reading<'_>, other: &Reading<'_>) -> Finding {
     let message = format!("its cluster {} is the one that site {} calls {}", other.name, first.site, first.name);
-    let finding = Diagnostic::new(Reason::ClusterNamesDiffer, message).with_severity(Severity::Warning);
+    let finding = Finding::new(Reason::ClusterNamesDiffer, message).with_severity(Severity::Warning);
     let help = "join the cluster under the same name at all sites; policies and drains match only the name that counts";
     finding.about(format!("Site {}", other.site)).help(help)
 }

@@ -36,7 +36,7 @@ use std::{
 use mcdns_engine::{Engine, OwnReading, Remote, RemoteEntry, Update};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{SortedMap, SortedSet},
     hold::{for_namespace, only_namespace},
     holders::NameMemory,
@@ -72,7 +72,7 @@ pub struct Facts {
     own_addresses: Vec<IpAddr>,
     /// The result of [`failed_checks`] at the last [`Facts::resolve`].
     failed_checks: Vec<ClusterName>,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
     changed: SortedSet<Key>,
     /// Whether the site is linked as a server.
     is_server: bool,
@@ -214,11 +214,11 @@ impl Facts {
     }
 
     /// Returns the findings about clusters that sites name inconsistently, and about holds.
-    pub fn findings(&self, system_namespace: &str) -> Vec<Diagnostic> {
+    pub fn findings(&self, system_namespace: &str) -> Vec<Finding> {
         let holds = self.sites.iter().filter_map(|(site, entries)| {
             let hold = entries.hold(site)?;
             let help = format!("if that is intended, at any server site: `mcdns release {}`", hold.checksum);
-            let finding = Diagnostic::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}"));
+            let finding = Finding::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}"));
             Some(for_namespace(finding.help(help), only_namespace(&hold.keys, system_namespace)))
         });
         self.findings.iter().cloned().chain(holds).collect()

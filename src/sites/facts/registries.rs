@@ -5,7 +5,7 @@
 //! the same only if their settings have the same `id`.
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
     site::{SiteName, facts::Registry},
 };
@@ -26,7 +26,7 @@ pub(super) fn displaced(roster: &Roster, is_current: impl Fn(&SiteName) -> bool)
 }
 
 /// Returns a warning for each registry without an `id` if another site reads a group of the same name.
-pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Diagnostic> {
+pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Finding> {
     let mut groups: SortedMap<_, SortedMap<&SiteName, bool>> = SortedMap::new();
     groups.extend(
         server_registries(roster).map(|(_, registry)| ((&registry.namespace, &registry.prefix), SortedMap::new())),
@@ -43,7 +43,7 @@ pub(super) fn findings(roster: &Roster) -> impl Iterator<Item = Diagnostic> {
                 shorten(prefix.trim_end_matches('/'))
             );
             let help = "set sources.nacos[].id: equal at sites that read one Nacos cluster, and otherwise different";
-            let finding = Diagnostic::new(Reason::NacosIdMissing, message).with_severity(Severity::Warning);
+            let finding = Finding::new(Reason::NacosIdMissing, message).with_severity(Severity::Warning);
             finding.about(format!("Site {site}")).help(help)
         })
     })

@@ -18,7 +18,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_dns::{OwnerName, RecordType, display_rdata, encoded_length, parse_rdata_text};
 use mcdns_engine::DynamicRecords;
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::{SortedMap, SortedSet},
     endpoint::why_not_updatable,
     site::{
@@ -249,12 +249,12 @@ impl SharedRecords {
     }
 
     /// One finding for each invalid record of another server.
-    pub fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self) -> Vec<Finding> {
         let finding = |((site, _), content): (&(SiteName, Key), &Arc<Content>)| {
             let name = &content.name;
             let record_type = content.rrset.record_type;
             let message = format!("site {site} reports an invalid dynamic record {name} {record_type}; it is ignored");
-            Diagnostic::new(Reason::ZoneStoreDamaged, message)
+            Finding::new(Reason::ZoneStoreDamaged, message)
                 .help("run the same release at all sites, or delete the record at that site")
         };
         self.invalid.iter().map(finding).collect()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_model::{Observation, check::Diagnostic};
+use mcdns_model::{Observation, check::Finding};
 
 /// The changed objects and the current findings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub struct FileBatch {
     /// before the restart and no longer exist.
     pub observations: Vec<Observation>,
     /// All current problems, sorted; not only new ones.
-    pub findings: Vec<Diagnostic>,
+    pub findings: Vec<Finding>,
     /// Objects of unsupported kinds, counted by `apiVersion/kind`.
     pub ignored: BTreeMap<String, u64>,
     /// True if all files could be read and parsed; otherwise some objects may be stale.

@@ -17,7 +17,7 @@ use std::{
 };
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
 };
 use tokio::sync::mpsc::Sender;
@@ -402,7 +402,7 @@ impl WatchLoop {
         tracing::warn!(directory = self.directory.display_path, reason, "file change notifications unavailable");
         let message = format!("changes are only noticed after a second or two: {reason}");
         let finding =
-            Diagnostic::new(Reason::NotificationsUnavailable, message).at(&self.directory.display_path(""), 0, 0);
+            Finding::new(Reason::NotificationsUnavailable, message).at(&self.directory.display_path(""), 0, 0);
         let finding = finding.help("raise fs.inotify.max_user_watches and fs.inotify.max_user_instances");
         self.directory.watch_finding = Some(finding.with_severity(Severity::Warning));
         self.directory.table.touch();

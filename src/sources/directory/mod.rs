@@ -54,7 +54,7 @@ use std::{
 
 use mcdns_model::{
     Interner, Inventories, LabelSelector, Object, ObjectKey, Observation, Origin, Resource, Scope,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, StableSort as _},
     discovery::{DiscoveryOptions, InventoryOptions},
 };
@@ -150,7 +150,7 @@ pub struct Directory {
     lost: Option<String>,
     reported_lost: bool,
     /// The finding that notifications are unavailable.
-    watch_finding: Option<Diagnostic>,
+    watch_finding: Option<Finding>,
 }
 
 /// The differences between the files on disk and their last known state.
@@ -277,12 +277,12 @@ impl Directory {
     }
 
     /// Returns the findings of the latest batch, sorted.
-    pub fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self) -> Vec<Finding> {
         let mut findings = self.table.findings();
         findings.extend_from_slice(self.inventories.findings());
         if let Some(reason) = &self.lost {
             findings.push(
-                Diagnostic::new(Reason::DirectoryUnreadable, format!("{reason}; the last known state stays"))
+                Finding::new(Reason::DirectoryUnreadable, format!("{reason}; the last known state stays"))
                     .at(&self.display_path.as_str().into(), 0, 0)
                     .help("restore the directory with its folders `host` and `members`"),
             );
@@ -371,17 +371,17 @@ impl Directory {
             // as a missing file, not as a dangling link.
             let is_deleted = self.shown_names.contains_key(inaccessible) && !self.root.join(inaccessible).exists();
             let reason = if is_deleted { "does not exist" } else { reason };
-            let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);
+            let finding = Finding::new(Reason::FileUnreadable, reason).at(&self.display_path(inaccessible), 0, 0);
             self.table.set_stale(inaccessible, finding.help("make it readable; until then the last known state stays"));
         }
         let mut skip_findings = SortedMap::new();
         for (skipped, reason) in &found.skipped {
-            let finding = Diagnostic::new(Reason::FileSkipped, format!("{reason}, and is left out"));
+            let finding = Finding::new(Reason::FileSkipped, format!("{reason}, and is left out"));
             let finding = finding.with_severity(Severity::Warning);
             skip_findings.insert(skipped.clone(), finding.at(&self.display_path(skipped), 0, 0));
         }
         for file in found.files.keys().filter(|file| scope_of(file).is_none()) {
-            let finding = Diagnostic::new(Reason::StrayFile, "is directly in `members`, and is left out");
+            let finding = Finding::new(Reason::StrayFile, "is directly in `members`, and is left out");
             let help = "move it into the folder of its cluster, members/<cluster>/";
             skip_findings.insert(file.clone(), finding.at(&self.display_path(file), 0, 0).help(help));
         }
@@ -454,7 +454,7 @@ impl Directory {
         match read {
             ReadOutcome::Gone => {}
             ReadOutcome::Failed(reason) => {
-                let finding = Diagnostic::new(Reason::FileUnreadable, reason).at(&self.display_path(path), 0, 0);
+                let finding = Finding::new(Reason::FileUnreadable, reason).at(&self.display_path(path), 0, 0);
                 self.table.set_stale(path, finding.help("make it readable; until then the last known state stays"));
             }
             ReadOutcome::Done(fingerprint, Ok(FileContent::Blank)) => {
@@ -471,15 +471,14 @@ impl Directory {
             }
             ReadOutcome::Done(fingerprint, Err(FileError { error: SyntaxError { line, column, message }, help })) => {
                 self.table.set_fingerprint(path, fingerprint);
-                let finding =
-                    Diagnostic::new(Reason::InvalidDocument, message).at(&self.display_path(path), line, column);
+                let finding = Finding::new(Reason::InvalidDocument, message).at(&self.display_path(path), line, column);
                 self.table
                     .set_stale(path, finding.help(format!("{help}; until then its last good objects, if any, stay")));
             }
         }
     }
 
-    fn replace(&mut self, path: &str, fingerprint: Fingerprint, content: FileObjects, diagnostics: Vec<Diagnostic>) {
+    fn replace(&mut self, path: &str, fingerprint: Fingerprint, content: FileObjects, diagnostics: Vec<Finding>) {
         self.table.clear_stale(path);
         self.table.replace(path, Some(fingerprint), content, diagnostics);
     }
@@ -488,7 +487,7 @@ impl Directory {
     /// are kept. To delete them, the user writes an empty List or removes the file.
     fn apply_empty(&mut self, path: &str, fingerprint: Fingerprint, message: &str) {
         const HELP: &str = "write it again, or delete it if nothing is intended";
-        let finding = Diagnostic::new(Reason::EmptyFile, message).at(&self.display_path(path), 0, 0);
+        let finding = Finding::new(Reason::EmptyFile, message).at(&self.display_path(path), 0, 0);
         if self.table.has_objects(path) {
             self.table.set_fingerprint(path, fingerprint);
             self.table.set_stale(path, finding.help(format!("{HELP}; until then its last good objects stay")));

@@ -4,7 +4,7 @@
 use std::{fs, io::Read, path::Path};
 
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::StableSort as _,
     text::decode_lossy,
 };
@@ -20,9 +20,9 @@ const SEARCHED_ENTRIES: usize = 100;
 const IRRELEVANT: [&str; 9] = [".md", "~", ".bak", ".orig", ".old", ".new", ".tmp", ".swp", ".disabled"];
 
 /// Returns a finding, without a location, about an entry that is not read; `None` if the entry is irrelevant.
-pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
+pub(super) fn finding(root: &Path, path: &str) -> Option<Finding> {
     let full_path = root.join(path);
-    let misplaced = |message: &str, help: &str| Some(Diagnostic::new(Reason::StrayFile, message).help(help));
+    let misplaced = |message: &str, help: &str| Some(Finding::new(Reason::StrayFile, message).help(help));
     let is_top_level = !path.contains('/');
     let suggestion = ["host", "members"].into_iter().find(|dir| is_typo(path, dir));
     if let Some(suggestion) = suggestion.filter(|_| is_top_level && full_path.is_dir()) {
@@ -45,12 +45,12 @@ pub(super) fn finding(root: &Path, path: &str) -> Option<Diagnostic> {
 }
 
 /// Reports a misnamed or unusable hosts file, such as `hosts.txt`. Call it only if no hosts file is in use.
-pub fn unused_hosts_file(directory: &Path) -> Option<Diagnostic> {
+pub fn unused_hosts_file(directory: &Path) -> Option<Finding> {
     let path = ["hosts", "Hosts", "HOSTS", "hosts.txt"]
         .map(|name| directory.join(name))
         .into_iter()
         .find(|path| path.symlink_metadata().is_ok() && !path.is_dir())?;
-    let finding = Diagnostic::new(Reason::UnusedHostsFile, "is not used; host names go to the system's resolvers");
+    let finding = Finding::new(Reason::UnusedHostsFile, "is not used; host names go to the system's resolvers");
     Some(finding.at(&path.display().to_string().into(), 0, 0).help("make it a regular file named `hosts`"))
 }
 

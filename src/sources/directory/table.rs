@@ -13,7 +13,7 @@ use std::{
 use hashbrown::HashTable;
 use mcdns_model::{
     Object, ObjectKey, Observation,
-    check::{Diagnostic, FindingCode, Retained, Severity},
+    check::{Finding, FindingCode, Retained, Severity},
     collections::{SortedMap, StableSort as _},
 };
 
@@ -41,11 +41,11 @@ pub(super) struct Table {
     /// The files of each object that is in more than one.
     repeated: SortedMap<ObjectKey, BTreeSet<Arc<str>>>,
     /// Findings about objects, by file.
-    findings: SortedMap<Arc<str>, Vec<Diagnostic>>,
+    findings: SortedMap<Arc<str>, Vec<Finding>>,
     /// Files and directories that could not be read or parsed, whose last objects stay.
-    stale: SortedMap<String, Diagnostic>,
+    stale: SortedMap<String, Finding>,
     /// Findings about paths that are skipped, such as misplaced files.
-    skip_findings: SortedMap<String, Diagnostic>,
+    skip_findings: SortedMap<String, Finding>,
     ignored: BTreeMap<String, u64>,
     /// The previous state of changed objects.
     before: SortedMap<ObjectKey, Option<Arc<Object>>>,
@@ -81,7 +81,7 @@ impl Table {
         path: &str,
         fingerprint: Option<Fingerprint>,
         content: FileObjects,
-        mut diagnostics: Vec<Diagnostic>,
+        mut diagnostics: Vec<Finding>,
     ) {
         let path: Arc<str> = match self.files.get_key_value(path) {
             Some((known, _)) => known.clone(),
@@ -152,7 +152,7 @@ impl Table {
     }
 
     /// Records that `path` cannot be read or parsed now; its last objects stay.
-    pub(super) fn set_stale(&mut self, path: &str, finding: Diagnostic) {
+    pub(super) fn set_stale(&mut self, path: &str, finding: Finding) {
         if self.stale.get(path) != Some(&finding) {
             self.stale.insert(path.to_owned(), finding);
             self.touched = true;
@@ -185,8 +185,8 @@ impl Table {
     }
 
     /// Replaces the findings about skipped paths at and below `path`.
-    pub(super) fn set_skip_findings(&mut self, path: &str, skip_findings: SortedMap<String, Diagnostic>) {
-        let old: SortedMap<String, Diagnostic> = self
+    pub(super) fn set_skip_findings(&mut self, path: &str, skip_findings: SortedMap<String, Finding>) {
+        let old: SortedMap<String, Finding> = self
             .skip_findings
             .iter()
             .filter(|(skipped, _)| is_at_or_below(skipped, path))
@@ -228,9 +228,9 @@ impl Table {
     }
 
     /// All current problems, sorted.
-    pub(super) fn findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn findings(&self) -> Vec<Finding> {
         let about_files = self.stale.values().chain(self.skip_findings.values()).cloned();
-        let mut findings: Vec<Diagnostic> = self.findings.values().flatten().cloned().chain(about_files).collect();
+        let mut findings: Vec<Finding> = self.findings.values().flatten().cloned().chain(about_files).collect();
         for (key, paths) in &self.repeated {
             let mut objects = paths.iter().filter_map(|path| self.object(path, key));
             let winner = objects.next();
@@ -238,7 +238,7 @@ impl Table {
         }
         findings.sort_unstable();
         // Several resource types may read one object and report the same finding.
-        findings.dedup_by(|one, other| one.finding == other.finding);
+        findings.dedup_by(|one, other| one.reads_like(other));
         findings
     }
 
@@ -324,7 +324,7 @@ impl Table {
 fn mention_retained_objects(
     retained: &[(ObjectKey, Arc<Object>)],
     invalid: &BTreeSet<ObjectKey>,
-    findings: &mut [Diagnostic],
+    findings: &mut [Finding],
 ) {
     let has_others = retained.iter().any(|(key, _)| !invalid.contains(key));
     let invalid: SortedMap<&ObjectKey, bool> =

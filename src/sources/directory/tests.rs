@@ -464,7 +464,7 @@ fn too_many_entries_and_a_huge_file_are_refused() {
     for number in 100..350 {
         symlink("../.shared", tree.path(&format!("members/c{number}"))).expect("a link");
     }
-    let messages: Vec<String> = tree.open().1.findings.into_iter().map(|one| one.finding.message).collect();
+    let messages: Vec<String> = tree.open().1.findings.into_iter().map(|one| one.message).collect();
     assert_eq!(
         messages,
         [

@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::check::Diagnostic;
+use mcdns_model::check::Finding;
 use mcdns_runtime::{
     Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber, error_chain, receive,
 };
@@ -64,7 +64,7 @@ const UNREADABLE: &str = "the hosts file cannot be read; its last good addresses
 fn event(batch: FileBatch) -> SourceEvent {
     let mut status = SourceStatus::with_findings(batch.findings);
     if batch.lost {
-        status.findings.push(Diagnostic::stale(UNREADABLE));
+        status.findings.push(Finding::stale(UNREADABLE));
     }
     SourceEvent::new(SourceId("hosts file"), vec![Change::Objects(batch.observations, None)], Some(status))
 }

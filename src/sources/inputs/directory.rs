@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
-use mcdns_model::{check::Diagnostic, collections::SortedMap};
+use mcdns_model::{check::Finding, collections::SortedMap};
 use mcdns_runtime::{Change, Gap, Source, SourceEvent, SourceId, SourceStatus, error_chain, receive};
 use tokio::sync::mpsc;
 
@@ -78,14 +78,14 @@ impl Source for DirectorySource {
 fn event(batch: FileBatch) -> SourceEvent {
     let mut findings = batch.findings;
     if batch.lost {
-        findings.push(Diagnostic::stale("the federation directory cannot be read; serving its last known state"));
+        findings.push(Finding::stale("the federation directory cannot be read; serving its last known state"));
     } else if !batch.complete {
-        findings.push(Diagnostic::stale(
+        findings.push(Finding::stale(
             "some files of the federation directory cannot be read; their last good objects, if any, stay in use",
         ));
     }
     for path in &batch.unread {
-        findings.push(Diagnostic::stale(format!("{path} has never been read; queries for unknown names fail")));
+        findings.push(Finding::stale(format!("{path} has never been read; queries for unknown names fail")));
     }
     let status = SourceStatus {
         lost: batch.lost,

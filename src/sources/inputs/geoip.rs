@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use maxminddb::{Reader, WithinOptions};
 use mcdns_answer::clients::{ClientOptions, GeoTable, GeoTableBuilder};
 use mcdns_config::Settings;
-use mcdns_model::check::{Diagnostic, Reason};
+use mcdns_model::check::{Finding, Reason};
 use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus};
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -27,7 +27,7 @@ const ID: SourceId = SourceId("clients");
 /// subtrees add more. Without a limit, a damaged tree with a cycle would yield up to 2¹²⁸ networks.
 const NETWORKS_PER_NODE: usize = 16;
 
-type Loaded = Result<GeoTable, Box<Diagnostic>>;
+type Loaded = Result<GeoTable, Box<Finding>>;
 
 /// Follows `clients.*` and `serve.rotateAddresses`, and reloads the database when its file changes.
 pub struct ClientSource {
@@ -126,7 +126,7 @@ impl Contents {
 
 /// Builds the event for a loaded database. After an error, the event has only a finding, so the previous table stays in
 /// use.
-fn event(loaded: Result<Option<GeoTable>, Box<Diagnostic>>) -> SourceEvent {
+fn event(loaded: Result<Option<GeoTable>, Box<Finding>>) -> SourceEvent {
     match loaded {
         Ok(table) => SourceEvent::new(ID, vec![Change::Geoip(table.map(Arc::new))], Some(SourceStatus::default())),
         Err(finding) => SourceEvent::new(ID, Vec::new(), Some(SourceStatus::with_findings([*finding]))),
@@ -134,12 +134,12 @@ fn event(loaded: Result<Option<GeoTable>, Box<Diagnostic>>) -> SourceEvent {
 }
 
 /// Compiles a MaxMind database with coordinates or countries, such as `GeoLite2-City.mmdb`.
-pub fn read_geoip(path: &Path) -> Result<GeoTable, Box<Diagnostic>> {
+pub fn read_geoip(path: &Path) -> Result<GeoTable, Box<Finding>> {
     compile(path).map_err(|error| unusable(path, &error).into())
 }
 
-fn unusable(path: &Path, error: &dyn Display) -> Diagnostic {
-    let finding = Diagnostic::new(Reason::GeoipUnusable, format!("the database cannot be used: {error}"));
+fn unusable(path: &Path, error: &dyn Display) -> Finding {
+    let finding = Finding::new(Reason::GeoipUnusable, format!("the database cannot be used: {error}"));
     let help = "provide an unpacked city or country database in MaxMind DB format (.mmdb); the last good one, if any, stays in use";
     finding.at(&path.to_string_lossy().into(), 0, 0).field("clients.geoipDatabase").help(help)
 }

@@ -14,7 +14,7 @@ use mcdns_api::StandingKind;
 use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, ResourceKind,
-    check::{Cause, Diagnostic},
+    check::{Cause, Finding},
     zone_serial::PublishedSerial,
 };
 use mcdns_runtime::{
@@ -260,17 +260,17 @@ impl KubernetesSource {
             let has_failed = cluster.misconfigured.is_some()
                 || cluster.kinds.iter().any(|kind| kind.error.is_some() && !kind.missing);
             findings.push(match member {
-                Some(member) if has_failed => Diagnostic::stale(format!("{problem}; {effect}"))
+                Some(member) if has_failed => Finding::stale(format!("{problem}; {effect}"))
                     .about(name)
                     .help(if self.has_host { "run `mcdns clusters -o wide`" } else { CONTEXT_ADVICE })
                     .caused_by(Cause::Cluster(member.clone())),
-                _ => Diagnostic::stale(format!("{name}: {problem}; {effect}")),
+                _ => Finding::stale(format!("{name}: {problem}; {effect}")),
             });
         }
         let missing: Vec<&str> = report.host.missing().collect();
         if !missing.is_empty() {
             let message = format!("the host cluster has no {}; install the CRDs that are missing", missing.join(", "));
-            findings.push(Diagnostic::stale(message));
+            findings.push(Finding::stale(message));
         }
         let domains = report.host.kinds.iter().find(|kind| kind.name == ResourceKind::Domain.as_str());
         let has_domains = !self.has_host || domains.is_some_and(|domains| domains.synced || domains.missing);

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_model::{
     ObjectKey, Observation, ResourceKind, Scope,
-    check::Diagnostic,
+    check::Finding,
     collections::CollectBTree as _,
     report::{ListId, ListState, Lists},
 };
@@ -37,7 +37,7 @@ struct RegistryState {
     is_current: Option<bool>,
     /// Whether the registry's services have been read, or recovered from the state directory.
     is_known: bool,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
 }
 
 impl RegistryState {
@@ -89,7 +89,7 @@ impl NacosSource {
         let names = entries().all(|entry| entry.is_known || entry.is_current.is_some());
         let mut findings: Vec<_> = entries().flat_map(|entry| entry.findings.iter().cloned()).collect();
         for entry in entries().filter(|entry| entry.is_current == Some(false)) {
-            findings.push(Diagnostic::stale(format!("{} cannot be read", entry.name)));
+            findings.push(Finding::stale(format!("{} cannot be read", entry.name)));
         }
         let status = SourceStatus {
             sync: (!self.entries.is_empty()).then_some(InitialSync { zones: true, names }),

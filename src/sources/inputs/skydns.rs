@@ -7,7 +7,7 @@ use mcdns_answer::OtherZone;
 use mcdns_config::SkyDnsSettings;
 use mcdns_dns::Serial;
 use mcdns_engine::HoldSummary;
-use mcdns_model::check::{Diagnostic, Finding, FindingCode, Reason};
+use mcdns_model::check::{Finding, FindingCode, Reason};
 use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, changed, now};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use tokio::sync::watch;
@@ -41,7 +41,7 @@ impl SkyDnsSource {
         let zones = state.zones.iter().map(|zone| -> Arc<dyn OtherZone> { Arc::new(zone.clone()) }).collect();
         let mut status = SourceStatus::with_findings(state.findings.iter().map(diagnose));
         if state.standing != Freshness::Fresh {
-            status.findings.push(Diagnostic::stale(format!("SkyDNS keys: {}", state.standing)));
+            status.findings.push(Finding::stale(format!("SkyDNS keys: {}", state.standing)));
         }
         let finding = state.findings.iter().find(|finding| finding.code == FindingCode::Held);
         let hold = state.held.as_ref().zip(finding);
@@ -62,9 +62,9 @@ impl Source for SkyDnsSource {
 
 /// Converts a finding to a diagnostic, which adds a machine-readable `Reason`. The code `held` is shared with other
 /// sources, so its reason is set explicitly.
-fn diagnose(finding: &Finding) -> Diagnostic {
+fn diagnose(finding: &Finding) -> Finding {
     let reason = if finding.code == FindingCode::Held { Reason::KeysHeld } else { finding.code.into() };
-    Diagnostic { reason, ..finding.clone().into() }
+    Finding { reason, ..finding.clone() }
 }
 
 /// Options to open the source with; none if there is no endpoint. Serials of zones start at `serial`.

@@ -15,7 +15,7 @@ use mcdns_config::{Settings, ZoneSettings};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Options, StaticZone, ZoneOptions};
 use mcdns_model::{
-    check::Diagnostic,
+    check::Finding,
     collections::{CollectBTree as _, SortedMap},
 };
 use mcdns_runtime::{Change, Gap, OpenState, Source, SourceEvent, SourceId, SourceStatus};
@@ -47,7 +47,7 @@ impl StaticRecords {
     }
 
     /// Findings about the files as they are now.
-    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+    pub fn diagnostics(&self) -> Vec<Finding> {
         self.files.findings().cloned().collect()
     }
 
@@ -108,7 +108,7 @@ impl StaticRecords {
         let mut status = SourceStatus::with_findings(self.diagnostics());
         for (apex, _) in self.files.zones.iter().filter(|(_, file)| file.zone.is_none()) {
             let message = format!("the master file of {apex} has never been read; queries for its names fail");
-            status.findings.push(Diagnostic::stale(message));
+            status.findings.push(Finding::stale(message));
             status.gaps.push(Gap::Zone(apex.clone(), format!("the master file of {apex}")));
         }
         status
@@ -151,7 +151,7 @@ struct ZoneFile {
     /// The errors in the version that is served.
     errors: Errors,
     /// The findings about the version on disk.
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
     versions: Versions,
     expiry: Option<SystemTime>,
 }
@@ -184,7 +184,7 @@ impl ZoneFiles {
     }
 
     /// Findings about the current files.
-    fn findings(&self) -> impl Iterator<Item = &Diagnostic> {
+    fn findings(&self) -> impl Iterator<Item = &Finding> {
         self.zones.values().flat_map(|file| &file.findings)
     }
 }

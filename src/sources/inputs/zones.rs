@@ -10,7 +10,7 @@ use mcdns_answer::{AuthoritativeZone, PatchError};
 use mcdns_config::Settings;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::SortedMap,
 };
 use mcdns_runtime::{Change, Note, OpenState, Source, SourceEvent, SourceId, SourceStatus, error_chain, faults};
@@ -27,7 +27,7 @@ pub struct ZoneSource {
     last_good: LastGood,
     served: SortedMap<PathBuf, ServedVersion>,
     by_apex: SortedMap<OwnerName, PathBuf>,
-    findings: SortedMap<PathBuf, Vec<Diagnostic>>,
+    findings: SortedMap<PathBuf, Vec<Finding>>,
     signing: Signing,
 }
 
@@ -65,7 +65,7 @@ impl ZoneSource {
     }
 
     /// Findings about the files as they are now.
-    pub fn diagnostics(&self) -> Vec<Diagnostic> {
+    pub fn diagnostics(&self) -> Vec<Finding> {
         self.findings.values().flatten().cloned().collect()
     }
 
@@ -104,7 +104,7 @@ impl ZoneSource {
             // The file's apex has changed. That is probably a mistake in `$ORIGIN`, and accepting it would remove every
             // name.
             let message = format!("the file now has the zone {}; {} stays as it was", contents.apex, before.apex);
-            let finding = Diagnostic::new(FindingCode::ZoneSoa, message).at(&path.display().to_string().into(), 0, 0);
+            let finding = Finding::new(FindingCode::ZoneSoa, message).at(&path.display().to_string().into(), 0, 0);
             findings.push(finding.help("restart to serve the other zone instead"));
             return Ok(None);
         }
@@ -135,7 +135,7 @@ impl ZoneSource {
         if let Some(other) = self.by_apex.get(&served.apex).filter(|other| *other != path) {
             let message =
                 format!("the zone {} is already defined in {}; this file is ignored", served.apex, other.display());
-            let finding = Diagnostic::new(FindingCode::ZoneDuplicate, message);
+            let finding = Finding::new(FindingCode::ZoneDuplicate, message);
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
             return Ok(None);
         }

@@ -41,7 +41,7 @@ use std::{sync::Arc, time::Duration};
 
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Timestamp,
-    check::Diagnostic,
+    check::Finding,
     health::ProbeOutcome,
     report::{Lists, TRAFFIC_CONDITION},
 };
@@ -93,7 +93,7 @@ impl Aggregator {
         self.reporter.reports()
     }
 
-    pub(super) fn diagnostics(&self) -> watch::Receiver<Vec<Diagnostic>> {
+    pub(super) fn diagnostics(&self) -> watch::Receiver<Vec<Finding>> {
         self.reporter.diagnostics()
     }
 

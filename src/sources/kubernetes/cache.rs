@@ -20,7 +20,7 @@ use std::{
 use mcdns_api::{StandingChange, StandingKind};
 use mcdns_model::{
     Interner, Object, ObjectKey, Observation, ResourceKind, Scope,
-    check::{Diagnostic, Retained, Severity},
+    check::{Finding, Retained, Severity},
     collections::{CollectBTree as _, SortedMap},
 };
 use tokio::sync::mpsc;
@@ -61,7 +61,7 @@ pub(super) struct ObjectCache {
     slots: SortedMap<ObjectKey, Slot>,
     /// The auxiliary objects. They are stored separately, so that they are not included in the object count.
     auxiliaries: SortedMap<ObjectKey, Slot>,
-    findings: SortedMap<ObjectKey, Vec<Diagnostic>>,
+    findings: SortedMap<ObjectKey, Vec<Finding>>,
     list_epoch: u32,
     /// True once a list was complete.
     listed: bool,
@@ -123,7 +123,7 @@ impl ObjectCache {
     }
 
     /// Findings about objects.
-    pub(super) fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         self.findings.values().flatten().cloned()
     }
 
@@ -131,7 +131,7 @@ impl ObjectCache {
         if key.kind.is_companion() { &mut self.auxiliaries } else { &mut self.slots }
     }
 
-    fn set_findings(&mut self, key: &ObjectKey, findings: Vec<Diagnostic>) {
+    fn set_findings(&mut self, key: &ObjectKey, findings: Vec<Finding>) {
         if findings.is_empty() {
             self.findings.remove(key);
         } else {

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use kube::Client;
 use mcdns_model::{
     Inventories, Object, ObjectKey, ObjectRef, Observation, Resource, ResourceKind,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     collections::StableSort as _,
     discovery::DiscoveryOptions,
 };
@@ -30,7 +30,7 @@ pub async fn add_inventories(
     karmada: &Client,
     options: &DiscoveryOptions,
     observations: &mut Vec<Observation>,
-) -> Vec<Diagnostic> {
+) -> Vec<Finding> {
     let namespace = &options.inventories.system_namespace;
     let is_inventory = |row: &ResourceType| row.resource_kind.inventory().is_some();
     let mut resources = resource::of_discovery(&discovery_resources(options), namespace, is_inventory);
@@ -44,10 +44,8 @@ pub async fn add_inventories(
         if let Err(failure) =
             list(if row.is_in_karmada() { karmada } else { host }, subscription, observations, &mut findings).await
         {
-            let finding = Diagnostic::new(
-                Reason::InventoryUnreadable,
-                format!("{}; its clusters are left out", failure.message()),
-            );
+            let finding =
+                Finding::new(Reason::InventoryUnreadable, format!("{}; its clusters are left out", failure.message()));
             let subject = if row.is_in_karmada() { ObjectRef::KarmadaResource } else { ObjectRef::HostResource };
             findings.push(finding.with_subject(subject(row.resource_name().into())));
         }
@@ -68,7 +66,7 @@ async fn list(
     client: &Client,
     (row, resource): &Subscription,
     observations: &mut Vec<Observation>,
-    findings: &mut Vec<Diagnostic>,
+    findings: &mut Vec<Finding>,
 ) -> Result<(), ApiError> {
     for path in &resource.paths {
         let path = format!("{path}?labelSelector={}", escape(&resource.labels));

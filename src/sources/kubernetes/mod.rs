@@ -64,7 +64,7 @@ use mcdns_api::StandingKind;
 pub use mcdns_api::token::Validity;
 use mcdns_config::TokenFile;
 use mcdns_model::{
-    ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Diagnostic, collections::SortedMap,
+    ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Finding, collections::SortedMap,
     discovery::DiscoveryOptions, report::Lists,
 };
 use tokio::{
@@ -195,7 +195,7 @@ struct MemberClient {
 pub struct Handle {
     aggregator: JoinHandle<()>,
     reports: channel::Receiver<Arc<Report>>,
-    diagnostics: channel::Receiver<Vec<Diagnostic>>,
+    diagnostics: channel::Receiver<Vec<Finding>>,
     clients: SharedClients,
     inbox: aggregator::Sender,
     /// The state of each watched kind in each cluster at start-up, before anything was read.
@@ -315,7 +315,7 @@ impl Handle {
     }
 
     /// Returns [`Report::findings`] with their subjects and reasons. The result is never older than the latest report.
-    pub fn findings(&self) -> Vec<Diagnostic> {
+    pub fn findings(&self) -> Vec<Finding> {
         self.diagnostics.borrow().clone()
     }
 

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use kube::Client;
 use mcdns_api::report::{KIND, SiteReportSpec, path};
 use mcdns_model::{
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     report::SiteReport,
 };
 use mcdns_report::{Objects, Reader, Unusable, Version, is_report_object};
@@ -71,7 +71,7 @@ pub async fn read_report(
     client: &Client,
     namespace: &str,
     name: &str,
-) -> Result<Option<Arc<SiteReport>>, Box<Diagnostic>> {
+) -> Result<Option<Arc<SiteReport>>, Box<Finding>> {
     let objects = async {
         let text = request::get_body(client, &path(namespace), ResponseFormat::Objects, LIST_TIMEOUT, MAX_LIST).await?;
         let objects = wire::page(&text)?.items.into_iter().map(parse);
@@ -84,7 +84,7 @@ pub async fn read_report(
         Ok(Err(unusable)) => unusable.to_string(),
         Err(failure) => format!("the SiteReports cannot be listed: {}", failure.message()),
     };
-    Err(Diagnostic::new(Reason::ReportUnusable, why).into())
+    Err(Finding::new(Reason::ReportUnusable, why).into())
 }
 
 fn parse(text: &str) -> Result<(Metadata, SiteReportSpec), ApiError> {

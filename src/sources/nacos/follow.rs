@@ -13,7 +13,7 @@ use mcdns_backoff::Backoff;
 use mcdns_config::{NacosServer, NacosSettings};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
     discovery::{NacosFact, NacosInstance},
 };
@@ -44,7 +44,7 @@ pub(crate) struct Report {
     /// The follower's index in the setting `sources.nacos`.
     pub(crate) entry: usize,
     pub(crate) observations: Vec<Observation>,
-    pub(crate) findings: Vec<Diagnostic>,
+    pub(crate) findings: Vec<Finding>,
     /// Whether the last attempt to read has succeeded.
     pub(crate) is_current: bool,
     /// Whether that attempt has succeeded and the instances of every service are known.
@@ -60,21 +60,21 @@ pub(crate) struct Follower {
     /// The known services, by their name in Nacos.
     services: SortedMap<String, Service>,
     /// The findings about the last login and the last list of services.
-    login_finding: Option<Diagnostic>,
-    list_finding: Option<Diagnostic>,
+    login_finding: Option<Finding>,
+    list_finding: Option<Finding>,
     /// The total time connected to a server. Grace periods are measured in this time, so they pause during outages.
     connected_time: Duration,
     /// When `connected_time` was last advanced on this connection.
     last_read: Option<Instant>,
     /// The findings in the last `Report`; `None` until a read has succeeded on the current connection.
-    reported: Option<Vec<Diagnostic>>,
+    reported: Option<Vec<Finding>>,
 }
 
 #[derive(Default)]
 struct Service {
     /// The service as last sent to the engine.
     fact: Option<Arc<NacosFact>>,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
     /// When the service was last queried on this connection; `None` if the next query must subscribe first.
     queried: Option<Instant>,
     /// The [`Follower::connected_time`] when the service was first found both unlisted and without instances.
@@ -121,7 +121,7 @@ impl Follower {
 
     /// Uses the servers in turn, and reports their errors whenever all of them have failed.
     pub(crate) async fn run(mut self) {
-        let (servers, mut errors, mut rounds) = (self.settings.servers.clone(), Vec::<Diagnostic>::new(), 0_u32);
+        let (servers, mut errors, mut rounds) = (self.settings.servers.clone(), Vec::<Finding>::new(), 0_u32);
         for server in servers.iter().cycle() {
             let Err(error) = self.follow(server).await;
             (self.login_finding, self.list_finding) = (None, None);
@@ -130,8 +130,7 @@ impl Follower {
                 rounds = 0;
             } else {
                 let message = format!("{server} cannot be read, so the last known instances stay in use: {error}");
-                let finding =
-                    Diagnostic::new(Reason::NacosUnreadable, message).about(&self.settings).help(error.help());
+                let finding = Finding::new(Reason::NacosUnreadable, message).about(&self.settings).help(error.help());
                 errors.push(finding);
             }
             if errors.len() == servers.len() {
@@ -173,7 +172,7 @@ impl Follower {
             // With authentication off, Nacos refuses logins but allows reads, so continue if services can be listed. An
             // empty list proves nothing, because the services may be hidden from this client.
             Err(error) if self.list(client).await.is_ok_and(|names| !names.is_empty()) => {
-                let finding = Diagnostic::new(Reason::NacosLoginFailed, format!("{server} is read, although {error}"));
+                let finding = Finding::new(Reason::NacosLoginFailed, format!("{server} is read, although {error}"));
                 let help =
                     "correct username and passwordFile in sources.nacos, or remove them if authentication is off";
                 self.login_finding = Some(finding.with_severity(Severity::Warning).about(&self.settings).help(help));
@@ -269,10 +268,10 @@ impl Follower {
             };
             let (count, example) = (skipped.len(), shorten(example));
             let message = format!("services whose names give no DNS label are skipped: {count}, such as `{example}`");
-            Some(Diagnostic::new(Reason::InvalidName, message).with_severity(severity).help(help))
+            Some(Finding::new(Reason::InvalidName, message).with_severity(severity).help(help))
         } else {
             let help = "check namespace and group in sources.nacos; namespace takes the ID, not the name";
-            listed.is_empty().then(|| Diagnostic::new(Reason::NacosGroupEmpty, "Nacos lists no service").help(help))
+            listed.is_empty().then(|| Finding::new(Reason::NacosGroupEmpty, "Nacos lists no service").help(help))
         };
         self.list_finding = finding.map(|finding| finding.about(&self.settings));
     }
@@ -341,7 +340,7 @@ impl Follower {
                     if !is_gone && !kept.is_empty() {
                         let message = "instances are missing since the reconnection; they stay for the grace period";
                         let help = "after a restart of Nacos, instances register again by themselves";
-                        service.findings.push(Diagnostic::new(Reason::NoInstances, message).help(help));
+                        service.findings.push(Finding::new(Reason::NoInstances, message).help(help));
                     }
                     instances.extend(kept);
                     let fact = Arc::new(self.fact(&name, instances));
@@ -349,7 +348,7 @@ impl Follower {
                         let message =
                             "Nacos reports no instance and no such service; the last ones stay in use for now";
                         let help = "it is deleted after the grace period, unless an instance registers again";
-                        service.findings.push(Diagnostic::new(Reason::NacosServiceMissing, message).help(help));
+                        service.findings.push(Finding::new(Reason::NacosServiceMissing, message).help(help));
                     } else if service.fact.replace(fact.clone()).as_ref() != Some(&fact) {
                         let object = Object::new(Resource::Nacos(fact));
                         observations.push(Observation { key: key.clone(), object: Some(object.into()) });
@@ -358,8 +357,7 @@ impl Follower {
                 }
                 Err(error) => {
                     let message = format!("it cannot be read, so its last known instances stay in use: {error}");
-                    service.findings =
-                        vec![Diagnostic::new(Reason::NacosServiceUnreadable, message).help(error.help())];
+                    service.findings = vec![Finding::new(Reason::NacosServiceUnreadable, message).help(error.help())];
                     service.fact.as_ref().is_none_or(|fact| fact.instances.is_empty())
                 }
             };
@@ -372,7 +370,7 @@ impl Follower {
                 self.services.insert(name, service);
             }
         }
-        let findings: Vec<Diagnostic> = self.findings().collect();
+        let findings: Vec<Finding> = self.findings().collect();
         if self.reported.replace(findings.clone()).as_ref() != Some(&findings) || !observations.is_empty() {
             let is_complete = self.services.values().all(|service| service.fact.is_some());
             permit.send(Report { entry: self.entry, observations, findings, is_current: true, is_complete });
@@ -380,7 +378,7 @@ impl Follower {
         removed
     }
 
-    fn findings(&self) -> impl Iterator<Item = Diagnostic> {
+    fn findings(&self) -> impl Iterator<Item = Finding> {
         let services = self.services.iter();
         services
             .flat_map(|(name, service)| service.findings.iter().map(|one| one.clone().with_subject(self.key(name))))

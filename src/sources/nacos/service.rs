@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use mcdns_model::{
-    check::{Diagnostic, Reason, shorten},
+    check::{Finding, Reason, shorten},
     collections::StableSort as _,
     discovery::NacosInstance,
 };
@@ -36,7 +36,7 @@ struct Instance {
 
 impl ServiceInfo {
     /// Returns the valid instances and the findings.
-    pub(super) fn instances(&self) -> (Vec<NacosInstance>, Vec<Diagnostic>) {
+    pub(super) fn instances(&self) -> (Vec<NacosInstance>, Vec<Finding>) {
         let (mut instances, mut findings) = (Vec::new(), Vec::new());
         for host in &self.hosts {
             match instance(host) {
@@ -44,14 +44,14 @@ impl ServiceInfo {
                 Err(problem) => {
                     let message = format!("the instance {} is omitted: {problem}", shorten(&host["ip"].to_string()));
                     let help = "register it with an IP address and a weight from 0 to 10000";
-                    findings.push(Diagnostic::new(Reason::InvalidInstance, message).help(help));
+                    findings.push(Finding::new(Reason::InvalidInstance, message).help(help));
                 }
             }
         }
         if self.reach_protection_threshold && !instances.is_empty() {
             let message = "it has reached its protection threshold, so Nacos reports unhealthy instances as healthy";
             let help = "repair the instances; a TrafficPolicy with a healthCheck removes those that fail";
-            findings.push(Diagnostic::new(Reason::ProtectionThreshold, message).help(help));
+            findings.push(Finding::new(Reason::ProtectionThreshold, message).help(help));
         }
         findings.stable_sort();
         (instances, findings)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use mcdns_api::policy::LastValid;
 use mcdns_model::{
     Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored, Scope,
-    check::{Diagnostic, Reason, Retained, Severity, shorten},
+    check::{Finding, Reason, Retained, Severity, shorten},
     discovery::PUBLISH_LABEL,
     traffic::{LastValidSpec, ReportedPool, TrafficSpec},
 };
@@ -48,7 +48,7 @@ pub(crate) struct ParsedObject {
     /// True if the object could not be parsed, so that its content is unknown.
     pub(crate) is_invalid: bool,
     /// Findings about the object.
-    pub(crate) findings: Vec<Diagnostic>,
+    pub(crate) findings: Vec<Finding>,
 }
 
 #[derive(Deserialize)]
@@ -84,7 +84,7 @@ pub(crate) fn parse_object(
         let mut invalid_generation = None;
         let parsed = resource.parse(&key, &meta, Node(text), annotation_prefix, &mut warnings);
         let mut fact = parsed.unwrap_or_else(|error| {
-            let mut refusal = Diagnostic::from(error).with_subject(&key);
+            let mut refusal = Finding::from(error).with_subject(&key);
             let last_valid = last_valid(text, resource, &key, &meta);
             if let Some((_, generation)) = &last_valid {
                 object_generation = *generation;
@@ -94,7 +94,7 @@ pub(crate) fn parse_object(
                 is_invalid = true;
                 if resource.is_traffic() {
                     let help = refusal.help.iter().map(String::as_str).chain([NO_VALID_VERSION]);
-                    refusal.finding.help = Some(help.collect::<Vec<_>>().join("; "));
+                    refusal.help = Some(help.collect::<Vec<_>>().join("; "));
                 }
             }
             findings.push(refusal);
@@ -136,7 +136,7 @@ pub(crate) fn parse_object(
         });
         auxiliary = parsed.map(|one| Arc::new(Object { uid: uid.clone(), ..Object::new(one) }));
     }
-    let warning = |error: FieldError| Diagnostic::from(error).with_subject(&key).with_severity(Severity::Warning);
+    let warning = |error: FieldError| Finding::from(error).with_subject(&key).with_severity(Severity::Warning);
     findings.extend(warnings.into_iter().map(warning));
     let restore = meta.labels.as_ref().and_then(|labels| labels.value(RESTORE_LABEL)).filter(|_| *scope == Scope::Host);
     let restored = restore.zip(object.as_ref()).map(|(restore, object)| {
@@ -215,7 +215,7 @@ pub fn read_objects(
     text: &[u8],
     format: Format,
     context: &Context<'_>,
-) -> Result<(RecoveredObjects, Vec<Diagnostic>), SyntaxError> {
+) -> Result<(RecoveredObjects, Vec<Finding>), SyntaxError> {
     match read_file(text, format, context, &[], None).map_err(|refusal| refusal.error)? {
         FileContent::Objects(file, diagnostics) => Ok((file.objects, diagnostics)),
         FileContent::Blank | FileContent::NoDocuments => Ok(Default::default()),
@@ -224,7 +224,7 @@ pub fn read_objects(
 
 /// Parses one item of a list response from the host cluster, as a watch does: with its status, and ignoring unknown
 /// fields.
-pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Diagnostic>), String> {
+pub fn read_listed(text: &str, resource: &ResourceType) -> Result<(Vec<Observation>, Vec<Finding>), String> {
     let ParsedObject { key, object, auxiliary, restored, findings, .. } =
         parse_object(text, resource, &Scope::Host, false, None)?;
 

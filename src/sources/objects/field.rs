@@ -1,6 +1,6 @@
 //! Deserializes parts of an object, with user-facing errors that name the field.
 
-use mcdns_model::check::{Diagnostic, Reason, shorten};
+use mcdns_model::check::{Finding, Reason, shorten};
 use serde::Deserialize;
 use serde_path_to_error::{Path, Segment};
 
@@ -91,11 +91,11 @@ impl FieldError {
     }
 }
 
-impl From<FieldError> for Diagnostic {
+impl From<FieldError> for Finding {
     fn from(FieldError { reason, field, message, help }: FieldError) -> Self {
         let mut diagnostic = Self::new(reason, message);
-        diagnostic.finding.field = Some(field).filter(|field| !field.is_empty());
-        diagnostic.finding.help = help;
+        diagnostic.field = Some(field).filter(|field| !field.is_empty());
+        diagnostic.help = help;
         diagnostic
     }
 }

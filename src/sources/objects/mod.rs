@@ -58,7 +58,7 @@ use std::{
 
 use mcdns_model::{
     ClusterName, LabelOperator, LabelRequirement, LabelSelector, Object, ObjectKey, Scope,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     text::{DecodeError, decode},
 };
 use serde_json::value::RawValue;
@@ -112,7 +112,7 @@ pub(crate) enum FileContent {
     Blank,
     /// Nothing but comments and empty documents.
     NoDocuments,
-    Objects(FileObjects, Vec<Diagnostic>),
+    Objects(FileObjects, Vec<Finding>),
 }
 
 /// The origin of a text, and which of its objects are read.
@@ -241,13 +241,13 @@ fn newlines(text: &[u8]) -> usize {
 
 /// Reports that `loser` is ignored because the earlier object `winner` has the same key. Secondary resources of an
 /// object, such as its status, get no finding of their own.
-pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Diagnostic> {
+pub(crate) fn duplicate(key: &ObjectKey, loser: &Object, winner: &Object) -> Option<Finding> {
     if key.kind.is_companion() {
         return None;
     }
     let (loser, winner) = (loser.origin.as_ref()?, winner.origin.as_ref()?);
     let message = format!("is also in {}:{}, which takes precedence", winner.file, winner.line);
-    let finding = Diagnostic::new(Reason::DuplicateDefinition, message);
+    let finding = Finding::new(Reason::DuplicateDefinition, message);
     Some(finding.at(&loser.file, loser.line, 0).help("keep one of them").with_subject(key))
 }
 

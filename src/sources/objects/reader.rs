@@ -6,7 +6,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use mcdns_model::{
     LabelOperator, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, Origin, Resource, Scope,
-    check::{Diagnostic, FindingCode, LimitedFindings, Reason, Severity, shorten},
+    check::{Finding, FindingCode, LimitedFindings, Reason, Severity, shorten},
     collections::StableSort as _,
     discovery::PUBLISH_LABEL,
 };
@@ -198,7 +198,7 @@ impl Reader<'_> {
         }
         let key = self.key(known, meta);
         let message = format!("version {} is not supported", shorten(api_version));
-        let finding = Diagnostic::new(FindingCode::UnknownVersion, message)
+        let finding = Finding::new(FindingCode::UnknownVersion, message)
             .at(self.context.file, line, 0)
             .field("apiVersion")
             .help(format!("write one of: {readable}"))
@@ -315,7 +315,7 @@ impl Reader<'_> {
         }
     }
 
-    fn warning(&self, line: u32, error: FieldError) -> Diagnostic {
+    fn warning(&self, line: u32, error: FieldError) -> Finding {
         self.finding(line, error).with_severity(Severity::Warning)
     }
 
@@ -349,7 +349,7 @@ impl Reader<'_> {
             ("is an object of a member, not of the host cluster", "move it to a file under members/<cluster>/")
         };
         let finding =
-            Diagnostic::new(Reason::WrongFolder, message).at(self.context.file, line, 0).help(help).with_subject(key);
+            Finding::new(Reason::WrongFolder, message).at(self.context.file, line, 0).help(help).with_subject(key);
         self.diagnostics.push(finding);
     }
 
@@ -373,8 +373,8 @@ impl Reader<'_> {
         self.content.has_nameless = true;
     }
 
-    fn finding(&self, line: u32, error: FieldError) -> Diagnostic {
-        Diagnostic::from(error).at(self.context.file, line, 0)
+    fn finding(&self, line: u32, error: FieldError) -> Finding {
+        Finding::from(error).at(self.context.file, line, 0)
     }
 }
 

@@ -45,11 +45,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::OwnerName;
-use mcdns_model::{
-    EndpointEntry,
-    check::{Diagnostic, Finding},
-    collections::SortedMap,
-};
+use mcdns_model::{EndpointEntry, check::Finding, collections::SortedMap};
 use thiserror::Error;
 use tokio::sync::watch;
 
@@ -108,9 +104,9 @@ pub struct Report {
 #[derive(Debug, Default)]
 struct RequestFindings {
     /// The invalid endpoints in the last request to `/adjustendpoints`.
-    adjusted: Vec<Diagnostic>,
+    adjusted: Vec<Finding>,
     /// The changes that were skipped in the last `POST /records`.
-    skipped: Vec<Diagnostic>,
+    skipped: Vec<Finding>,
     /// True if external-dns has sent changes since its last `/adjustendpoints`. Otherwise `skipped` is obsolete.
     sent: bool,
 }
@@ -136,7 +132,7 @@ impl Report {
     }
 
     /// Returns the current [`Report::findings`] with their reasons.
-    pub(crate) fn diagnostics(&self) -> Vec<Diagnostic> {
+    pub(crate) fn diagnostics(&self) -> Vec<Finding> {
         let by_request = self.by_request.lock().unwrap_or_else(PoisonError::into_inner);
         [&by_request.adjusted[..], &by_request.skipped].concat()
     }
@@ -146,7 +142,7 @@ impl Report {
     }
 
     /// Records the findings about endpoints; true if they differ from before.
-    fn set_adjusted(&self, findings: &[Diagnostic]) -> bool {
+    fn set_adjusted(&self, findings: &[Finding]) -> bool {
         self.update(|by_request| {
             if !std::mem::take(&mut by_request.sent) {
                 by_request.skipped.clear();
@@ -156,7 +152,7 @@ impl Report {
     }
 
     /// Records the findings about changes; true if they differ from before.
-    fn set_skipped(&self, findings: &[Diagnostic]) -> bool {
+    fn set_skipped(&self, findings: &[Finding]) -> bool {
         self.update(|by_request| {
             by_request.sent = true;
             std::mem::replace(&mut by_request.skipped, findings.to_vec()) != findings
@@ -166,8 +162,7 @@ impl Report {
     fn update(&self, update: impl FnOnce(&mut RequestFindings) -> bool) -> bool {
         let mut by_request = self.by_request.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = update(&mut by_request);
-        let findings: Vec<_> =
-            by_request.adjusted.iter().chain(&by_request.skipped).map(|one| one.finding.clone()).collect();
+        let findings: Vec<_> = by_request.adjusted.iter().chain(&by_request.skipped).map(|one| one.clone()).collect();
         self.findings.send_if_modified(|known| {
             let changed = *known != findings;
             if changed {

@@ -13,7 +13,7 @@ use axum::{
 use http_body_util::BodyExt as _;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason, said},
+    check::{Finding, Reason, said},
     collections::{SortedMap, StableSort as _},
 };
 use serde::{Serialize, Serializer as _};
@@ -122,11 +122,11 @@ fn adjust(server: &Server, body: Buffer) -> HandlerResult {
     let (adjusted, invalid) = table::adjust(&server.options.zones, endpoints);
     drop(body);
     let outcome = if invalid.is_empty() { "ok" } else { "partly" };
-    let findings: Vec<Diagnostic> = invalid
+    let findings: Vec<Finding> = invalid
         .into_iter()
         .take(MAX_FINDINGS)
         .map(|(endpoint, why)| {
-            Diagnostic::new(Reason::WebhookEndpointInvalid, why).about(format!("endpoint of external-dns: {endpoint}"))
+            Finding::new(Reason::WebhookEndpointInvalid, why).about(format!("endpoint of external-dns: {endpoint}"))
         })
         .collect();
     // external-dns calls this every minute; unchanged findings are not logged again.
@@ -174,10 +174,10 @@ impl Server {
     fn report_skipped(&self, skipped: SortedMap<OwnerName, String>) {
         let help = "external-dns sends it again at every interval; the existing record may have to be deleted by hand";
         let finding = |(owner, why): (OwnerName, String)| {
-            let finding = Diagnostic::new(Reason::WebhookChangeSkipped, format!("it stays unchanged: {why}"));
+            let finding = Finding::new(Reason::WebhookChangeSkipped, format!("it stays unchanged: {why}"));
             finding.about(format!("endpoints of external-dns: {owner}")).help(help)
         };
-        let findings: Vec<Diagnostic> = skipped.into_iter().take(MAX_FINDINGS).map(finding).collect();
+        let findings: Vec<Finding> = skipped.into_iter().take(MAX_FINDINGS).map(finding).collect();
         if self.report.set_skipped(&findings) {
             for finding in findings.iter().take(MAX_LISTED) {
                 let finding = finding.to_string();

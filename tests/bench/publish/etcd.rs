@@ -12,7 +12,7 @@ use interop::CoreDns;
 use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, PlanOptions};
-use mcdns_publish::{Destination, Leadership, PublishedZone, Publisher, Publishing, Scope, Timing, WithEngine};
+use mcdns_publish::{Destination, Leadership, PublishedZone, Publisher, Scope, Timing, WithEngine};
 use serde_json::json;
 use support::{
     etcd::Etcd,

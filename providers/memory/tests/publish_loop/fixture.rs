@@ -10,7 +10,7 @@ use futures::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_memory::Memory;
-use mcdns_plan::{CurrentName, CurrentZone, WantedName};
+use mcdns_plan::{CurrentName, CurrentZone};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, Translation, Unpublishable,
     WantedSource,

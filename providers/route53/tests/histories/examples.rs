@@ -43,7 +43,7 @@ impl World {
     }
 
     fn reported(&self) -> Vec<(Reason, Severity)> {
-        self.notices().iter().map(|notice| (notice.finding.reason, notice.finding.finding.severity)).collect()
+        self.notices().iter().map(|notice| (notice.finding.reason, notice.finding.severity)).collect()
     }
 }
 

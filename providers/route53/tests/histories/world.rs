@@ -12,7 +12,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, Update, WorkloadState};
 use mcdns_model::{
     Timestamp,
-    check::{Diagnostic, Severity},
+    check::{Finding, Severity},
     discovery::{DiscoveryOptions, SourceKind},
     traffic::{AddressVerdict, Drain, ProbeResult},
 };
@@ -272,7 +272,7 @@ impl World {
     }
 
     /// Returns what the engine reports.
-    pub(super) fn problems(&self) -> Vec<Diagnostic> {
+    pub(super) fn problems(&self) -> Vec<Finding> {
         self.server.engine().inspect().problems()
     }
 
@@ -299,7 +299,7 @@ impl World {
     fn names_with_errors(&self) -> BTreeSet<usize> {
         let notices = self.notices();
         let mut problems = self.problems();
-        problems.retain(|one| one.finding.severity == Severity::Error);
+        problems.retain(|one| one.severity == Severity::Error);
         let problems: Vec<_> = problems.iter().map(ToString::to_string).collect();
         let engine = self.server.engine();
         let has_error = |index: &usize| {
@@ -307,7 +307,7 @@ impl World {
             let health = engine.inspect().owner_of(&host).and_then(|record| engine.inspect().health_of(&record));
             health.is_some_and(|health| health.state == WorkloadState::Down)
                 || problems.iter().any(|problem| problem.contains(&host_name(*index)))
-                || notices.iter().any(|one| one.name == host && one.finding.finding.severity == Severity::Error)
+                || notices.iter().any(|one| one.name == host && one.finding.severity == Severity::Error)
                 || self.server.writer.zone.quarantine().contains_key(&host)
         };
         (0..self.names.len()).filter(has_error).collect()

@@ -21,7 +21,7 @@ use futures::future::join_all;
 use hickory_proto::rr::{Name, RecordType};
 use mcdns_engine::UnaddressedServer;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     site::SiteName,
 };
@@ -149,7 +149,7 @@ impl SelfCheck {
         }
     }
 
-    async fn advice_for(&self, servers: Vec<UnaddressedServer>) -> Option<Vec<Diagnostic>> {
+    async fn advice_for(&self, servers: Vec<UnaddressedServer>) -> Option<Vec<Finding>> {
         if servers.is_empty() {
             return None;
         }
@@ -165,7 +165,7 @@ impl SelfCheck {
         Some(servers.into_iter().map(|one| one.finding.help(installation.help(&one.apex, &one.name))).collect())
     }
 
-    fn advise(&self, findings: Vec<Diagnostic>) {
+    fn advise(&self, findings: Vec<Finding>) {
         let status = Some(SourceStatus::with_findings(findings));
         self.runtime.submit(Input::Source(SourceEvent::new(SourceId::ADVICE, Vec::new(), status)));
     }
@@ -195,7 +195,7 @@ impl SelfCheck {
         }
     }
 
-    fn report(&self, source: SourceId, findings: Vec<Diagnostic>, event: SiteEvent) {
+    fn report(&self, source: SourceId, findings: Vec<Finding>, event: SiteEvent) {
         let status = Some(SourceStatus::with_findings(findings));
         self.runtime.submit(Input::Source(SourceEvent::new(source, vec![Change::Site(event)], status)));
     }
@@ -221,7 +221,7 @@ fn is_serving(state: &State) -> bool {
 #[derive(Debug, Default, PartialEq)]
 struct Results {
     /// One finding for each severity, reason and subject.
-    findings: SortedMap<(Severity, Reason, Option<String>), Diagnostic>,
+    findings: SortedMap<(Severity, Reason, Option<String>), Finding>,
     /// Resolvers cannot use this site's name server for some zone.
     is_broken: bool,
     /// The other sites whose name servers do not answer for some zone.
@@ -233,7 +233,7 @@ impl Results {
         SiteEvent::NameServers { is_broken: self.is_broken, unreached: self.unreached.clone() }
     }
 
-    fn add(&mut self, findings: Vec<Diagnostic>) {
+    fn add(&mut self, findings: Vec<Finding>) {
         for finding in findings {
             let key = (finding.severity, finding.reason, finding.object.as_deref().map(str::to_owned));
             self.findings.entry(key).or_insert(finding);
@@ -278,7 +278,7 @@ mod tests {
         let (mut previous, mut reported) = (Results::default(), Results::default());
         for (run, expected) in "x.xx.x..x".chars().zip("...xxxx..".chars()) {
             let mut latest = Results { is_broken: run == 'x', ..Results::default() };
-            latest.add(vec![Diagnostic::new(Reason::DnsServiceMissing, ""); usize::from(run == 'x')]);
+            latest.add(vec![Finding::new(Reason::DnsServiceMissing, ""); usize::from(run == 'x')]);
             (reported, previous) = (reported.updated(&previous, &latest), latest);
             assert_eq!([reported.is_broken, !reported.findings.is_empty()], [expected == 'x'; 2]);
         }

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Service;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::CollectBTree as _,
 };
 
@@ -64,13 +64,13 @@ impl DnsService {
 
     /// Compares the Service's addresses with the name server's. A difference is an error only if the name server does
     /// not answer, because a proxy may be in between.
-    pub(super) fn compare(&self, server: &OwnServer<'_>) -> Option<Diagnostic> {
+    pub(super) fn compare(&self, server: &OwnServer<'_>) -> Option<Finding> {
         let finding = match &self.exposure {
-            Err(error) => Diagnostic::new(Reason::DnsServiceNotChecked, format!("not checked: {error:#}"))
+            Err(error) => Finding::new(Reason::DnsServiceNotChecked, format!("not checked: {error:#}"))
                 .with_severity(Severity::Info)
                 .help("mcdns needs the permission to get this Service, and a resolver for its load balancer"),
             Ok(Exposure::Indirect) => return None,
-            Ok(Exposure::Missing) => Diagnostic::new(Reason::DnsServiceMissing, "the DNS Service does not exist")
+            Ok(Exposure::Missing) => Finding::new(Reason::DnsServiceMissing, "the DNS Service does not exist")
                 .with_severity(if server.answers { Severity::Warning } else { Severity::Error })
                 .help("restore it with `helm upgrade`, or name its replacement in selfCheck.service"),
             Ok(Exposure::LoadBalancer(addresses)) => compare_addresses(addresses, server)?,
@@ -79,7 +79,7 @@ impl DnsService {
     }
 }
 
-fn compare_addresses(balancer: &BTreeSet<IpAddr>, server: &OwnServer<'_>) -> Option<Diagnostic> {
+fn compare_addresses(balancer: &BTreeSet<IpAddr>, server: &OwnServer<'_>) -> Option<Finding> {
     if !balancer.is_disjoint(&server.addresses) {
         return None;
     }
@@ -102,7 +102,7 @@ fn compare_addresses(balancer: &BTreeSet<IpAddr>, server: &OwnServer<'_>) -> Opt
         format!("the load balancer has {balancer}, but the name server of {} has {own} and {result}", server.apex);
     let help = "give the load balancer the name server's address, or correct serve.advertise, the Domain's nameServer \
                 and the glue in the parent zone";
-    Some(Diagnostic::new(Reason::DnsServiceAddress, message).with_severity(severity).help(help))
+    Some(Finding::new(Reason::DnsServiceAddress, message).with_severity(severity).help(help))
 }
 
 async fn get(host: &kube::Client, name: &NamespacedName) -> Result<Option<Service>> {

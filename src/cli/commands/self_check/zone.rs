@@ -17,7 +17,7 @@ use mcdns_answer::Signers;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     check::{
-        Diagnostic, Finding, FindingCode, Reason, Severity,
+        Finding, FindingCode, Reason, Severity,
         delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare, delegation_help},
     },
     collections::CollectBTree as _,
@@ -58,7 +58,7 @@ pub(super) struct Zone {
 /// The outcome of checking one zone.
 #[derive(Default)]
 pub(super) struct Checked {
-    pub(super) findings: Vec<Diagnostic>,
+    pub(super) findings: Vec<Finding>,
     /// Whether they keep resolvers from using this site's name server.
     pub(super) is_broken: bool,
     /// The other sites whose name servers do not answer.
@@ -130,7 +130,7 @@ impl Zone {
         if is_listed && let Some(service) = service {
             findings.extend(service.compare(&own));
         }
-        let has_error = |findings: &[Diagnostic]| findings.iter().any(|one| one.severity == Severity::Error);
+        let has_error = |findings: &[Finding]| findings.iter().any(|one| one.severity == Severity::Error);
         let is_service_broken = has_error(&findings);
         let Some(parent) = parent else {
             return Checked { findings, is_broken: is_service_broken, ..Checked::default() };
@@ -268,24 +268,22 @@ impl Zone {
     }
 
     /// Makes the zone the subject of a finding, so that the subject stays the same whichever servers are affected.
-    fn about_zone(&self, finding: impl Into<Diagnostic>) -> Diagnostic {
-        let mut diagnostic = finding.into();
+    fn about_zone(&self, mut finding: Finding) -> Finding {
         let apex = &self.apex;
-        let finding = &mut diagnostic.finding;
         if let Some(servers) = &finding.object {
             finding.message = format!("{servers}: {}", finding.message);
         }
         finding.help.get_or_insert_with(|| format!("run `mcdns check --delegation {apex}` outside the cluster"));
-        diagnostic.about(format!("zone {apex}"))
+        finding.about(format!("zone {apex}"))
     }
 
-    fn not_checked(&self, error: &anyhow::Error) -> Diagnostic {
+    fn not_checked(&self, error: &anyhow::Error) -> Finding {
         let message = format!("not checked: the delegation of {}: {error:#}", self.apex);
-        self.about_zone(Diagnostic::new(Reason::DelegationNotChecked, message).with_severity(Severity::Info))
+        self.about_zone(Finding::new(Reason::DelegationNotChecked, message).with_severity(Severity::Info))
     }
 
-    fn not_delegated(&self) -> Diagnostic {
-        let finding = Diagnostic::new(Reason::NotDelegated, "the parent zone does not delegate it to mcdns");
+    fn not_delegated(&self) -> Finding {
+        let finding = Finding::new(Reason::NotDelegated, "the parent zone does not delegate it to mcdns");
         let records = delegation_help(&self.apex, &merge(self.views.last()));
         let help = format!("if it should, {records}; then run `mcdns check --delegation {}`", self.apex);
         self.about_zone(finding.with_severity(Severity::Info).help(help))
@@ -294,12 +292,12 @@ impl Zone {
 
 /// Converts a finding about the chain of trust. A note about unchecked signatures gets the reason
 /// `DelegationNotChecked`, which `mcdns status` shows, and loses its server, because it applies to the whole zone.
-fn chain_diagnostic(finding: Finding) -> Diagnostic {
+fn chain_diagnostic(finding: Finding) -> Finding {
     if finding.severity != Severity::Info {
         return finding.into();
     }
-    let mut note = Diagnostic::new(Reason::DelegationNotChecked, finding.message).with_severity(Severity::Info);
-    note.finding.help = finding.help;
+    let mut note = Finding::new(Reason::DelegationNotChecked, finding.message).with_severity(Severity::Info);
+    note.help = finding.help;
     note
 }
 

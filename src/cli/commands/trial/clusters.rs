@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName,
-    check::{Diagnostic, OneLine, Reason, Severity},
+    check::{Finding, OneLine, Reason, Severity},
     discovery::SourceKind,
     health::ProbeOutcome,
 };
@@ -20,7 +20,7 @@ use crate::output::Output;
 pub(super) struct Clusters {
     pub(super) contexts: Contexts,
     report: Arc<Report>,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
 }
 
 impl Clusters {

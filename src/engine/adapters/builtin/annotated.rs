@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, WorkloadKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::{SortedMap, SortedSet},
     discovery::{AnnotatedService, Annotations, HeadlessPod, ServiceFact, ServiceType, SourceKind, targets},
     export::{EndpointCount, Export, MissingAddress},
@@ -49,7 +49,7 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
             "has no effect on three-level names, or on the names in mcdns.io/hostname"
         };
         for (key, _) in keys.into_iter().chain(provider::keys()).filter_map(|key| annotations.entry(key)) {
-            let finding = Diagnostic::new(Reason::IgnoredAnnotation, message);
+            let finding = Finding::new(Reason::IgnoredAnnotation, message);
             let finding = finding.with_severity(Severity::Warning).field(format!("metadata.annotations[{key}]"));
             view.report(finding.help("it applies to the names in the annotations hostname and internal-hostname"));
         }
@@ -115,7 +115,7 @@ fn report_unused_address(view: &mut View<'_>, service: &ServiceFact, annotations
         "use type LoadBalancer, or annotate {prefix}target with that address; to keep the nodes, annotate \
          {prefix}access with public or private"
     );
-    let finding = Diagnostic::new(Reason::LoadBalancerIgnored, message).with_severity(Severity::Warning);
+    let finding = Finding::new(Reason::LoadBalancerIgnored, message).with_severity(Severity::Warning);
     view.report(finding.field("spec.type").help(help));
 }
 
@@ -138,7 +138,7 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
     let slices = view.slices(&view.key.scope, &workload.name);
     if slices.iter().any(|slice| slice.ready > 0 && slice.pods.is_empty()) {
         let finding =
-            Diagnostic::new(Reason::SliceNotHeadless, "an EndpointSlice is not labelled as headless, and is ignored");
+            Finding::new(Reason::SliceNotHeadless, "an EndpointSlice is not labelled as headless, and is ignored");
         view.report(finding.help("add the label service.kubernetes.io/headless to the slices of this Service"));
     }
     let choices = [("NodeExternalIP", Access::Public), ("HostIP", Access::Private)];
@@ -175,7 +175,7 @@ fn headless(view: &mut View<'_>, annotations: &Annotations, hosts: &BTreeSet<Str
             shorten(first),
             others.len()
         );
-        let finding = Diagnostic::new(Reason::PodNamesOmitted, message).with_severity(Severity::Warning);
+        let finding = Finding::new(Reason::PodNamesOmitted, message).with_severity(Severity::Warning);
         view.report(
             finding.field("metadata.annotations").help("annotate fewer hosts; the hosts themselves are served"),
         );

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedSet,
     discovery::{AnnotatedService, Annotations, NodeAddresses, targets},
 };
@@ -54,7 +54,7 @@ fn choose_access(view: &mut View<'_>, annotations: &Annotations, all: &[&NodeAdd
     let has_external = all.iter().any(|node| !node.external.is_empty());
     let access = view.choice(annotations, "access", [("public", Access::Public), ("private", Access::Private)]);
     if matches!(access, Some(Access::Public)) && !has_external && !all.is_empty() {
-        let finding = Diagnostic::new(Reason::NoExternalAddress, "access is public, but no node has an ExternalIP");
+        let finding = Finding::new(Reason::NoExternalAddress, "access is public, but no node has an ExternalIP");
         view.report(finding.field("metadata.annotations").help("remove the annotation, or annotate a target"));
     }
     access.unwrap_or(if has_external { Access::Public } else { Access::Private })
@@ -80,7 +80,7 @@ fn report_fallback(view: &mut View<'_>, annotations: &Annotations, access: Acces
          addresses instead, annotate {}access with {other}",
         annotations.prefix_of("hostname")
     );
-    let finding = Diagnostic::new(Reason::NoExternalAddress, message).with_severity(Severity::Warning);
+    let finding = Finding::new(Reason::NoExternalAddress, message).with_severity(Severity::Warning);
     view.report(finding.field("metadata.annotations").help(help));
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind, WorkloadKind,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     discovery::{
         Annotations, Gateway, GatewayDetails, GatewayFact, Listener, NAMESPACE_NAME_LABEL, ParentRef, RouteNamespaces,
         SourceKind,
@@ -31,7 +31,7 @@ pub(super) fn attach<'a>(view: &mut View<'a>, parent: &ParentRef, kind: Workload
     let mut attachment = match find_parent(view, parent) {
         Ok(found) => found,
         Err(why) => {
-            let finding = Diagnostic::new(Reason::ParentMissing, why).field("spec.parentRefs");
+            let finding = Finding::new(Reason::ParentMissing, why).field("spec.parentRefs");
             view.report(finding.help("restore the parent, or remove it from the route"));
             return None;
         }
@@ -49,7 +49,7 @@ pub(super) fn attach<'a>(view: &mut View<'a>, parent: &ParentRef, kind: Workload
     };
     attachment.listeners.retain(admits);
     if attachment.listeners.is_empty() {
-        let finding = Diagnostic::new(Reason::RouteNotAdmitted, format!("no listener of {parent} admits the route"));
+        let finding = Finding::new(Reason::RouteNotAdmitted, format!("no listener of {parent} admits the route"));
         let help =
             "compare sectionName and port with the listeners, and check their status, protocol and allowedRoutes";
         view.report(finding.field("spec.parentRefs").help(help));
@@ -133,7 +133,7 @@ pub(super) fn report_gateway(view: &mut View<'_>, gateway: &Gateway, details: &G
     } else {
         return;
     };
-    let finding = Diagnostic::new(reason, message).field(field);
+    let finding = Finding::new(reason, message).field(field);
     view.report(
         finding.help("check its conditions and its controller's log; without a load balancer, annotate a target"),
     );

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_model::{
     ObjectKey, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::CollectBTree as _,
     discovery::{Annotations, GatewayFact, HOSTNAME_FIELD, Listener, PUBLISH_LABEL, SourceKind},
 };
@@ -17,7 +17,7 @@ use crate::store::Model;
 
 impl Discovery {
     /// Returns the findings about all discovered objects, except those whose host names are all foreign.
-    pub(crate) fn relevant_findings(&self, model: &Model, is_foreign: impl Fn(&str) -> bool) -> Vec<Diagnostic> {
+    pub(crate) fn relevant_findings(&self, model: &Model, is_foreign: impl Fn(&str) -> bool) -> Vec<Finding> {
         let mut findings = Vec::from_iter(self.selector_finding(model));
         for (key, derived) in self.derived.iter().filter(|(_, derived)| !derived.findings.is_empty()) {
             let routes = self.readers.get(&Dependency::Object(key.kind, key.scope.clone(), key.namespaced_name()));
@@ -29,7 +29,7 @@ impl Discovery {
             // A Service's global, region and availability-zone names are never foreign. But a finding about an ignored
             // annotation of external-dns concerns only the annotated host names.
             let has_levels = derived.records.iter().any(|(record, _)| record.host().is_none());
-            let is_relevant = |one: &&Diagnostic| {
+            let is_relevant = |one: &&Finding| {
                 is_ours
                     || has_levels && one.reason != Reason::IgnoredAnnotation
                     || one.field.as_deref() == Some(HOSTNAME_FIELD)
@@ -75,7 +75,7 @@ impl Discovery {
         hosts
     }
 
-    fn selector_finding(&self, model: &Model) -> Option<Diagnostic> {
+    fn selector_finding(&self, model: &Model) -> Option<Finding> {
         let selector = &self.options.selector;
         if selector.requirements.is_empty() {
             return None;
@@ -108,7 +108,7 @@ impl Discovery {
         } else {
             return None;
         };
-        let finding = Diagnostic::new(Reason::DiscoverySelectorUnused, message).field("sources.discovery.selector");
+        let finding = Finding::new(Reason::DiscoverySelectorUnused, message).field("sources.discovery.selector");
         Some(finding.with_severity(Severity::Warning).help(help))
     }
 }

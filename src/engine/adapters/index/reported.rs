@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Resource,
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::{SortedMap, SortedSet},
     export::ClientPolicy,
     report::{Entry, Exporter, ListId, SiteReport},
@@ -38,14 +38,14 @@ impl Discovery {
     }
 
     /// Returns a finding if the Domain in the settings is not in use.
-    pub(crate) fn domain_finding(&self) -> Option<Diagnostic> {
+    pub(crate) fn domain_finding(&self) -> Option<Finding> {
         let wanted = &self.options.domain;
         let used = self.domain();
         (!wanted.is_empty() && wanted != used).then(|| {
             let message = format!(
                 "sources.discovery.domain is `{wanted}`, but no such Domain exists; services keep Domain {used}"
             );
-            Diagnostic::new(FindingCode::DomainMissing, message)
+            Finding::new(FindingCode::DomainMissing, message)
                 .help("correct the setting, or create that Domain to rename all discovered services")
         })
     }

@@ -6,7 +6,7 @@
 
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedSet,
     discovery::{IstioGateway, IstioService, RouterFact, RouterObject, VirtualService},
     export::{Hop, HopState, Path},
@@ -47,7 +47,7 @@ impl<'a> Parent<'a> {
             view.router(ResourceKind::IstioGateway, name)
         else {
             let message = format!("no Gateway {} of Istio is known", shorten(&name.to_string()));
-            let finding = Diagnostic::new(Reason::ParentMissing, message).field("spec.gateways");
+            let finding = Finding::new(Reason::ParentMissing, message).field("spec.gateways");
             view.report(finding.help("write NAMESPACE/NAME for a Gateway in another namespace"));
             return None;
         };
@@ -74,7 +74,7 @@ impl<'a> Parent<'a> {
 
         if load_balancers.as_ref().is_none_or(Vec::is_empty) && targets.is_none() {
             let finding =
-                Diagnostic::new(Reason::GatewayWithoutAddress, format!("Gateway {name} has no address: {why_none}"));
+                Finding::new(Reason::GatewayWithoutAddress, format!("Gateway {name} has no address: {why_none}"));
             let help = "check its pods and its load balancer; without one, annotate the Gateway with a target";
             view.report(finding.field("spec.gateways").help(help));
         }
@@ -158,8 +158,7 @@ fn is_visible(
     let is_visible = route.export_to.is_empty()
         || route.export_to.iter().any(|namespace| pods.iter().any(|one| **namespace == *one.namespace));
     if !is_visible {
-        let finding =
-            Diagnostic::new(Reason::RouteNotAdmitted, format!("the route is not exported to Gateway {gateway}"));
+        let finding = Finding::new(Reason::RouteNotAdmitted, format!("the route is not exported to Gateway {gateway}"));
         view.report(
             finding.field("spec.exportTo").help(format!("add {}, the namespace of its Pods", pods[0].namespace)),
         );
@@ -176,7 +175,7 @@ fn exposed<'a>(view: &mut View<'_>, namespace: &str, selecting: &[Service<'a>]) 
     if let Some((other, _)) = all().find(|(name, _)| name.namespace != first.namespace) {
         let message = format!("a Gateway uses Service {first}, and not {other}, which also has its selector");
         let severity = if own.is_some() { Severity::Info } else { Severity::Warning };
-        let finding = Diagnostic::new(Reason::GatewayServiceIgnored, message).with_severity(severity);
+        let finding = Finding::new(Reason::GatewayServiceIgnored, message).with_severity(severity);
         view.report(
             finding.field("spec.gateways").help("put a Gateway in the namespace of each Service that is meant"),
         );
@@ -210,7 +209,7 @@ fn of_services(
         let object = view.get_object(ResourceKind::IstioService, &view.key.scope, name);
         if view.object.views.is_none() && object.is_some_and(|object| object.views.is_some()) {
             let message = format!("the annotation mcdns.io/view of Service {name} does not confine this route");
-            view.report(Diagnostic::new(Reason::IgnoredAnnotation, message).help("annotate the route"));
+            view.report(Finding::new(Reason::IgnoredAnnotation, message).help("annotate the route"));
         }
         view.endpoints(&view.key.scope, name).ready > 0 || proxy.is_down()
     });

@@ -13,7 +13,7 @@ use std::net::IpAddr;
 use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, encoded_record_length, is_ldh_label, max_rrset_octets};
 use mcdns_model::{
     ClusterName, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity, shorten},
+    check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
     discovery::{ClusterSetOptions, ImportedPort, ImportedSlice, McsFact, SOURCE_CLUSTER_LABEL},
 };
@@ -67,7 +67,7 @@ fn cluster_ips(view: &mut View<'_>, mut service: Service) {
         } else {
             ("no exporting cluster has a ready endpoint", "check the Pods of the exported Service")
         };
-        let finding = Diagnostic::new(Reason::ImportWithoutAddress, format!("{name} has no records, because {why}"));
+        let finding = Finding::new(Reason::ImportWithoutAddress, format!("{name} has no records, because {why}"));
         return view.report(finding.field("spec.ips").help(help));
     }
     view.output.imported.prefers_local = true;
@@ -131,9 +131,9 @@ fn check_ports(view: &mut View<'_>, field: &str, ports: &[ImportedPort]) {
     }
 }
 
-fn invalid_label(label: &str, consequence: &str) -> Diagnostic {
+fn invalid_label(label: &str, consequence: &str) -> Finding {
     let message = format!("`{}` is not a valid DNS label, so {consequence}", shorten(label));
-    Diagnostic::new(Reason::InvalidName, message).help("use at most 63 letters, digits and inner hyphens")
+    Finding::new(Reason::InvalidName, message).help("use at most 63 letters, digits and inner hyphens")
 }
 
 /// A cluster ID may have several labels, such as a name and a location.
@@ -158,7 +158,7 @@ impl Service {
         }
         let text = format!("{}.{}.svc.{zone}", import.name, import.namespace);
         let name = OwnerName::parse(&text).inspect_err(|error| {
-            let finding = Diagnostic::new(Reason::InvalidName, format!("{text} is omitted: {error}"));
+            let finding = Finding::new(Reason::InvalidName, format!("{text} is omitted: {error}"));
             view.report(finding.field("metadata.name").help("choose a shorter sources.clusterSet.zone"));
         });
         Some(Self { name: name.ok()?, records: SortedMap::new(), shared: SortedMap::new(), lacks_names: false })
@@ -203,7 +203,7 @@ impl Service {
     fn finish(self, view: &mut View<'_>) {
         if self.lacks_names {
             let message = format!("names below {} are omitted: they, or one of their labels, are too long", self.name);
-            view.report(Diagnostic::new(Reason::InvalidName, message).help("use shorter host and port names"));
+            view.report(Finding::new(Reason::InvalidName, message).help("use shorter host and port names"));
         }
         view.output.imported.shared = self.shared;
         for ((owner, record_type), mut data) in self.records {
@@ -217,7 +217,7 @@ impl Service {
             if let omitted @ 1.. = omitted.count() {
                 let message =
                     format!("{owner} {record_type} lacks {omitted} records that do not fit into a DNS message");
-                let finding = Diagnostic::new(Reason::RrsetTooLarge, message).help("split the service");
+                let finding = Finding::new(Reason::RrsetTooLarge, message).help("split the service");
                 view.report(finding.with_severity(Severity::Warning));
             }
             view.output.imported.names.entry(owner).or_default().push(Rrset::new(

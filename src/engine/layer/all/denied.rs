@@ -4,7 +4,7 @@
 //! This file compares the names before and after the *rebuild*, which computes all zones and records again. It does so
 //! in each *layer*, the computed names of one view.
 
-use mcdns_model::{Timestamp, check::Diagnostic};
+use mcdns_model::{Timestamp, check::Finding};
 
 use super::Layers;
 use crate::{
@@ -46,7 +46,7 @@ impl Layers {
         self.denying_edits.expire(now)
     }
 
-    pub(crate) fn edit_findings(&self, facts: &Facts, traffic: &Traffic) -> Vec<Diagnostic> {
+    pub(crate) fn edit_findings(&self, facts: &Facts, traffic: &Traffic) -> Vec<Finding> {
         let layers = served(&self.union, &self.views).iter().map(|layer| layer.read(facts, traffic, &self.dynamic));
         self.denying_edits.findings(&layers.collect::<Vec<_>>(), facts)
     }

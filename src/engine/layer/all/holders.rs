@@ -8,7 +8,7 @@ use std::mem::{replace, take};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
     holders::{Holder, MixedHost, NameHolders, NameMemory},
 };
@@ -28,7 +28,7 @@ impl Layers {
     }
 
     /// Warns each namespace whose holders or mixed hosts do not all fit into the exported form.
-    pub(crate) fn holder_findings(&self) -> Vec<Diagnostic> {
+    pub(crate) fn holder_findings(&self) -> Vec<Finding> {
         let mut findings = self.mixed_host_findings();
         let mut warned = SortedSet::new();
         for layer in self.all() {
@@ -40,7 +40,7 @@ impl Layers {
                 let Some(record) = claimants.find(|record| record.name.namespace == *namespace) else { continue };
                 let message = "other namespaces claim too many names of this one, so it may lose this and further names at \
                                a restart";
-                let finding = Diagnostic::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
+                let finding = Finding::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
                 findings.push(
                     finding
                         .with_subject(&record)
@@ -52,7 +52,7 @@ impl Layers {
         findings
     }
 
-    fn mixed_host_findings(&self) -> Vec<Diagnostic> {
+    fn mixed_host_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         let mut warned = SortedSet::new();
         for (view, name, host) in self.mixed_hosts() {
@@ -60,7 +60,7 @@ impl Layers {
                 let message = "too many hosts have both public and private addresses, so servers may disagree on the \
                                addresses of this and further hosts after a restart";
                 let help = "give the internal load balancers their own host names, or ask the operators for views";
-                let finding = Diagnostic::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
+                let finding = Finding::new(Reason::HoldersOmitted, message).with_severity(Severity::Warning);
                 findings.push(finding.with_subject(host.object()).help(help));
             }
         }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     EndpointEntry, EndpointId, Object, ObjectKey, Resource, Timestamp,
-    check::{Diagnostic, Reason, Severity, mistakes::Mistake},
+    check::{Finding, Reason, Severity, mistakes::Mistake},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
     endpoint::{self, Entry, Reading},
     steering::Terms,
@@ -48,7 +48,7 @@ struct IndexedEndpoint {
     created: Timestamp,
     names: Box<[OwnerName]>,
     /// Findings that do not depend on other objects, each with the name of its entry if that is valid.
-    findings: Vec<(Option<OwnerName>, Diagnostic)>,
+    findings: Vec<(Option<OwnerName>, Finding)>,
 }
 
 /// An entry and where it is written.
@@ -231,7 +231,7 @@ impl<'a> Context<'a> {
         &self,
         key: &EndpointId,
         reading: Reading,
-        findings: &mut Vec<Diagnostic>,
+        findings: &mut Vec<Finding>,
     ) -> Option<(OwnerName, Entry)> {
         let Reading { owner, entry, errors, warnings } = reading;
         if let Err(denial) = self.zones.admit(&key.name.namespace, &owner)
@@ -255,7 +255,7 @@ impl<'a> Context<'a> {
             findings.extend(self.zones.advice(&owner));
         }
         if let Some(why) = zone?.forbids(&owner, slot_of(&entry) == Slot::Name) {
-            findings.push(Diagnostic::new(Reason::NameNotAllowed, format!("{owner} is omitted: {why}")));
+            findings.push(Finding::new(Reason::NameNotAllowed, format!("{owner} is omitted: {why}")));
             return None;
         }
         Some((owner, Entry { rrset: self.model.narrow(entry.rrset)?, ..entry }))

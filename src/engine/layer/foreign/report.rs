@@ -5,7 +5,7 @@ use std::fmt;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     EndpointId, Object,
-    check::{Diagnostic, FindingCode, Reason, Severity, mistakes, shorten},
+    check::{Finding, FindingCode, Reason, Severity, mistakes, shorten},
     collections::SortedSet,
 };
 
@@ -38,7 +38,7 @@ impl fmt::Display for EndpointList<'_> {
 
 impl LayerReader<'_> {
     /// The findings of all DNSEndpoints.
-    pub(crate) fn foreign_findings(&self) -> impl Iterator<Item = Diagnostic> {
+    pub(crate) fn foreign_findings(&self) -> impl Iterator<Item = Finding> {
         let own =
             self.layer.foreign.objects.values().flat_map(|object| &object.findings).map(|(_, finding)| finding.clone());
         own.chain(self.layer.foreign.names().flat_map(|name| self.merge_findings(name)))
@@ -63,13 +63,13 @@ impl LayerReader<'_> {
     }
 
     /// Returns a copy of a finding for each entry at a name.
-    pub(crate) fn at_entries(&self, name: &OwnerName, finding: &Diagnostic) -> Vec<Diagnostic> {
+    pub(crate) fn at_entries(&self, name: &OwnerName, finding: &Finding) -> Vec<Finding> {
         let entries = self.layer.foreign.entries(name);
         let objects = entries.filter_map(|one| Some((one, self.context.model.foreign.get(&one.object)?)));
         objects.map(|(one, object)| locate(finding.clone(), &one.object, object, one.index)).collect()
     }
 
-    fn merge_findings(&self, name: &OwnerName) -> Vec<Diagnostic> {
+    fn merge_findings(&self, name: &OwnerName) -> Vec<Finding> {
         let notes = self.merge_foreign(name).notes.into_iter();
         let located = |(declared, note): (&DeclaredEntry, EntryNote<'_>)| {
             let object = self.context.model.foreign.get(&declared.object)?;
@@ -93,39 +93,39 @@ impl LayerReader<'_> {
 }
 
 /// Attaches a finding to one entry of a DNSEndpoint.
-pub(super) fn locate(finding: Diagnostic, key: &EndpointId, object: &Object, index: usize) -> Diagnostic {
+pub(super) fn locate(finding: Finding, key: &EndpointId, object: &Object, index: usize) -> Finding {
     finding.field(format!("spec.endpoints[{index}]")).at_origin(object.origin.as_ref()).with_subject(key.key())
 }
 
-fn describe(name: &OwnerName, declared: &DeclaredEntry, note: EntryNote<'_>) -> Diagnostic {
+fn describe(name: &OwnerName, declared: &DeclaredEntry, note: EntryNote<'_>) -> Finding {
     let set = match declared.entry.routing.set_identifier.as_str() {
         "" => format!("{name} {}", declared.entry.written_type),
         identifier => format!("{name} {} (set `{}`)", declared.entry.written_type, shorten(identifier)),
     };
-    let finding = |reason: Reason, severity, message: String| Diagnostic::new(reason, message).with_severity(severity);
+    let finding = |reason: Reason, severity, message: String| Finding::new(reason, message).with_severity(severity);
     let for_publishers = "Route 53 and webhook publishers get the entry as it is written";
     match note {
         EntryNote::Taken(holder) if holder.is_absent() => {
-            Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}"))
+            Finding::new(holder.reason(), format!("{set} conflicts with {holder}"))
                 .help("confine that object to its own views with the annotation mcdns.io/view")
         }
-        EntryNote::Taken(holder) => Diagnostic::new(holder.reason(), format!("{set} conflicts with {holder}")).help(
+        EntryNote::Taken(holder) => Finding::new(holder.reason(), format!("{set} conflicts with {holder}")).help(
             "static records come first, then records, then DNSEndpoints; A and AAAA have one owner, \
              and a CNAME excludes other types",
         ),
         EntryNote::Overridden(first, why) if first.object == declared.object => {
             let message = format!("{set} is overridden by spec.endpoints[{}]: {why}", first.index);
-            Diagnostic::new(Reason::DuplicateEntry, message).help("remove one of the two entries")
+            Finding::new(Reason::DuplicateEntry, message).help("remove one of the two entries")
         }
         EntryNote::Overridden(first, why) => {
             let message = format!("{set} is overridden by {}: {why}", first.object.key());
-            Diagnostic::new(Reason::NameClaimed, message)
+            Finding::new(Reason::NameClaimed, message)
                 .help("the oldest DNSEndpoint wins; make both identical, or remove one")
         }
         EntryNote::OtherTtl(first) => {
             let own = declared.entry.rrset.ttl;
             let used = first.entry.rrset.ttl;
-            Diagnostic::new(FindingCode::ZoneTtl, format!("{set} has TTL {own}, but is served with TTL {used}"))
+            Finding::new(FindingCode::ZoneTtl, format!("{set} has TTL {own}, but is served with TTL {used}"))
                 .help("give all entries with this name and type the same recordTTL")
         }
         EntryNote::TooLarge(record_type, count) => {

@@ -13,7 +13,7 @@ use mcdns_answer::Levels;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     DomainRules, InvalidRule, NamespaceRule,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
 };
 
 use super::{DomainInfo, Zones, advice::rule_entry, rules};
@@ -168,14 +168,14 @@ impl DomainInfo {
     }
 
     /// Returns the findings about the Domain's `namespaceRules`.
-    pub(super) fn rule_findings(&self) -> Vec<Diagnostic> {
+    pub(super) fn rule_findings(&self) -> Vec<Finding> {
         let DomainRules { namespace_rules, invalid, is_previous, .. } = &*self.rules;
         let effect =
             if *is_previous { "the last valid rules stay in force" } else { "only the valid rules admit names" };
         let invalid = invalid.iter().map(|InvalidRule { field, message, help }| {
             let finding =
-                Diagnostic::new(Reason::InvalidDomainRules, format!("{message}; {effect}")).field(field.as_str());
-            help.iter().fold(finding, Diagnostic::help)
+                Finding::new(Reason::InvalidDomainRules, format!("{message}; {effect}")).field(field.as_str());
+            help.iter().fold(finding, Finding::help)
         });
         let is_outside = |pattern: &&String| {
             NamespaceRule::expand(pattern, "namespace").is_some_and(|(base, is_wildcard)| {
@@ -184,7 +184,7 @@ impl DomainInfo {
         };
         let outside = namespace_rules.iter().flatten().flat_map(|rule| &rule.names).filter(is_outside).map(|pattern| {
             let message = format!("`{pattern}` is not in the zone {}, so it admits nothing", self.apex);
-            let finding = Diagnostic::new(Reason::RuleOutsideZone, message).field("namespaceRules");
+            let finding = Finding::new(Reason::RuleOutsideZone, message).field("namespaceRules");
             finding.help("write the whole name, with the apex").with_severity(Severity::Warning)
         });
         invalid.chain(outside).collect()

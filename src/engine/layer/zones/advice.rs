@@ -4,7 +4,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespaceRule,
-    check::{Diagnostic, FindingCode, Reason, Severity, mistakes, nearest},
+    check::{Finding, FindingCode, Reason, Severity, mistakes, nearest},
 };
 
 use super::{DomainInfo, Zones, rules::own_patterns};
@@ -17,18 +17,18 @@ const MAX_EDIT_DISTANCE: usize = 2;
 
 impl Zones {
     /// A warning if queries for `name` will not be answered here, or if it is probably not the intended name.
-    pub(crate) fn advice(&self, name: &OwnerName) -> Option<Diagnostic> {
+    pub(crate) fn advice(&self, name: &OwnerName) -> Option<Finding> {
         let Some(zone) = self.zone_of(name).map(|index| &self.list[index]) else {
             let message = format!("{name} is not in any zone of this server, so queries for it are refused");
             let help = match self.intended_name(name) {
                 Some(intended) => format!("did you mean {intended}?"),
                 None => "create a Domain for its zone, unless external-dns publishes the name".to_owned(),
             };
-            return Some(Diagnostic::new(Reason::NameOutsideZones, message).help(help));
+            return Some(Finding::new(Reason::NameOutsideZones, message).help(help));
         };
         if let Some(cut) = zone.delegation_above(name) {
             let message = format!("{name} is below the delegation of {cut}: published, but not answered here");
-            return Some(Diagnostic::new(FindingCode::ZoneOccluded, message));
+            return Some(Finding::new(FindingCode::ZoneOccluded, message));
         }
         Some(mistakes::repeated_zone(name, &zone.apex)?.diagnostic(Reason::RepeatedZone, Severity::Warning))
     }

@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
-    check::{Diagnostic, FindingCode, mistakes::host_correction},
+    check::{Finding, FindingCode, mistakes::host_correction},
     collections::{CollectBTree as _, SortedMap},
 };
 
@@ -26,7 +26,7 @@ impl DomainInfo {
 pub(super) fn read_domains(
     model: &Model,
     options: &Options,
-    findings: &mut Vec<Diagnostic>,
+    findings: &mut Vec<Finding>,
 ) -> SortedMap<Arc<str>, Vec<DomainInfo>> {
     let mut domains = SortedMap::new();
     for (key, object) in &model.domains {
@@ -93,7 +93,7 @@ pub(super) fn read_domains(
     domains
 }
 
-fn bad_name(key: &NamespacedName, object: &Object, written: &str, message: &str) -> Diagnostic {
+fn bad_name(key: &NamespacedName, object: &Object, written: &str, message: &str) -> Finding {
     let help = host_correction(written).unwrap_or_else(|| "use a host name such as example.com".to_owned());
     about(FindingCode::DomainName, key, object, message).field("domain").help(help)
 }
@@ -106,7 +106,7 @@ fn read_name_server(
     written: Option<&str>,
     apex: &OwnerName,
     options: &Options,
-    findings: &mut Vec<Diagnostic>,
+    findings: &mut Vec<Finding>,
 ) -> Option<NameServer> {
     let written = written.filter(|written| !written.is_empty())?;
     if let Ok(address) = written.parse::<IpAddr>() {
@@ -131,12 +131,12 @@ fn read_name_server(
     }
 }
 
-pub(super) fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Diagnostic {
+pub(super) fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Finding {
     let key = NamespacedName { namespace: options.system_namespace.clone(), name: other.name.clone() };
     let message = format!("Domain {} also uses {}; both create names in the same zone", first.name, other.apex);
     let finding = match model.domains.get(&key) {
         Some(object) => about(FindingCode::DomainShared, &key, object, &message),
-        None => Diagnostic::new(FindingCode::DomainShared, message),
+        None => Finding::new(FindingCode::DomainShared, message),
     };
     finding.field("domain").help(format!(
         "the older one, {}, sets the name servers; give one of them another domain if that is not intended",
@@ -144,11 +144,11 @@ pub(super) fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model,
     ))
 }
 
-fn about(code: FindingCode, key: &NamespacedName, object: &Object, message: &str) -> Diagnostic {
-    locate(Diagnostic::new(code, message), key, object)
+fn about(code: FindingCode, key: &NamespacedName, object: &Object, message: &str) -> Finding {
+    locate(Finding::new(code, message), key, object)
 }
 
-pub(crate) fn locate(finding: Diagnostic, key: &NamespacedName, object: &Object) -> Diagnostic {
+pub(crate) fn locate(finding: Finding, key: &NamespacedName, object: &Object) -> Finding {
     finding
         .with_subject(ObjectKey::host(ResourceKind::Domain, &key.namespace, &key.name))
         .at_origin(object.origin.as_ref())

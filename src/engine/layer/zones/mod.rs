@@ -21,7 +21,7 @@ use mcdns_answer::Levels;
 use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Soa, encoded_length, max_rrset_octets};
 use mcdns_model::{
     DomainRules, Timestamp,
-    check::{Diagnostic, FindingCode},
+    check::{Finding, FindingCode},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
 };
 use mcdns_plan::Infrastructure;
@@ -95,7 +95,7 @@ pub(crate) struct Zones {
     levels: Levels,
     /// The zones that are signed online, whether they exist or not.
     pub(crate) signed: BTreeSet<OwnerName>,
-    pub(crate) findings: Vec<Diagnostic>,
+    pub(crate) findings: Vec<Finding>,
 }
 
 impl Zones {
@@ -495,17 +495,12 @@ fn is_presigned(zone: &ZoneOptions) -> bool {
 }
 
 /// The zone of a signed master file. Domains and settings would invalidate its signatures, so they are ignored.
-fn presigned_zone(
-    config: &ZoneOptions,
-    has_domain: bool,
-    options: &Options,
-    findings: &mut Vec<Diagnostic>,
-) -> ZoneInfo {
+fn presigned_zone(config: &ZoneOptions, has_domain: bool, options: &Options, findings: &mut Vec<Finding>) -> ZoneInfo {
     let apex = config.apex.clone();
     if has_domain || !config.name_servers.is_empty() || config.soa != SoaOptions::default() {
         let message = format!("the master file of {apex} is signed, so its Domain, nameServers and soa are ignored");
         let help = "use the unsigned file with dnssec.enabled, which signs generated names too";
-        findings.push(Diagnostic::new(FindingCode::ZoneSigned, message).help(help));
+        findings.push(Finding::new(FindingCode::ZoneSigned, message).help(help));
     }
     let file = ZoneOptions { static_zone: config.static_zone.clone(), ..ZoneOptions::new(apex.clone()) };
     ZoneInfo { is_presigned: true, ..zone(apex, Vec::new(), Some(&file), options, &SiteServers::default()) }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use mcdns_model::{
     IngressRecordFact, Observation, Resource, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
 };
 use rstest::rstest;
 
@@ -20,7 +20,7 @@ fn records(namespace: &str, numbers: Range<usize>) -> Vec<Observation> {
     numbers.map(record).collect()
 }
 
-fn findings(federation: &Federation, reason: Reason) -> Vec<Diagnostic> {
+fn findings(federation: &Federation, reason: Reason) -> Vec<Finding> {
     federation.engine.inspect().diagnose().into_iter().filter(|finding| finding.reason == reason).collect()
 }
 

@@ -243,7 +243,7 @@ fn a_drain_names_the_record_whose_ttl_it_waits_for_and_warns_its_namespace() {
         let findings = federation.engine.inspect().diagnose().into_iter();
         findings
             .filter(|one| one.reason.as_str() == "ttl-delays-drain")
-            .filter_map(|one| one.finding.object)
+            .filter_map(|one| one.object)
             .collect::<Vec<_>>()
     };
     assert_eq!(warnings(&federation), ["ServiceDNSRecord test/nginx"]);

@@ -6,7 +6,7 @@ use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, SiteContacts, WorkloadState};
 use mcdns_model::{
     NamespacedName, ObjectKey, Observation, RecordKind, Resource, ResourceKind, Timestamp,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     traffic::{
         AddressVerdict, Drain, Failback, FailoverPolicy, Policy,
         failback::{FailbackReport, Pin, PinEffect, PinRequest, PinStatus},
@@ -108,7 +108,7 @@ impl Federation {
         self.load(Vec::new());
     }
 
-    fn finding(&self, reason: Reason) -> Option<Diagnostic> {
+    fn finding(&self, reason: Reason) -> Option<Finding> {
         self.engine.inspect().problems().into_iter().find(|one| one.reason == reason)
     }
 
@@ -408,7 +408,7 @@ fn a_void_pin_names_the_site_that_has_other_tiers() {
     assert_eq!(site.condition("TiersDiffer"), None, "there is no pin");
     site.receive(Some(pin_by_person()));
     assert_eq!(site.condition("TiersDiffer").as_deref(), Some("site other has other tiers"));
-    let help = site.finding(Reason::PinVoid).expect("a void pin").finding.help.expect("help");
+    let help = site.finding(Reason::PinVoid).expect("a void pin").help.expect("help");
     assert!(help.starts_with("site other has other tiers") && help.contains("and only then run"), "{help}");
     site.differ(Some(automatic("b | a")));
     assert_eq!(site.condition("TiersDiffer"), None);

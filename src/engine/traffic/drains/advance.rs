@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, NamespacedName, Object, Resource, ResourceKind, Scope, Timestamp,
-    check::{Diagnostic, Reason, Severity, suggestion},
+    check::{Finding, Reason, Severity, suggestion},
     collections::{SortedMap, SortedSet},
     traffic::{Confirmation, Drain, DrainStatus},
 };
@@ -163,10 +163,10 @@ impl Traffic {
 
     /// Returns why a drain must not start, each with the reason of its condition. A drain with a misspelt name would
     /// move nothing, and then report that the cluster can be stopped.
-    pub(crate) fn diagnose_drain(&self, inputs: DrainInputs<'_>, drain: &Drain) -> Vec<(&'static str, Diagnostic)> {
+    pub(crate) fn diagnose_drain(&self, inputs: DrainInputs<'_>, drain: &Drain) -> Vec<(&'static str, Finding)> {
         let mut problems = Vec::new();
         let clusters = &inputs.facts.clusters().states;
-        let error = |reason: Reason, message: String| Diagnostic::new(reason, message).with_severity(Severity::Error);
+        let error = |reason: Reason, message: String| Finding::new(reason, message).with_severity(Severity::Error);
         for (field, name) in [("spec.cluster", Some(&drain.cluster)), ("spec.to", drain.to.as_ref())] {
             let Some(name) = name else { continue };
             if !self.has_pool(inputs, name) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mcdns_model::{
     Timestamp,
-    check::{Cause, Diagnostic, Reason},
+    check::{Cause, Finding, Reason},
 };
 
 use crate::{Input, Setup, SourceEvent, SourceId, SourceStatus, State};
@@ -26,12 +26,12 @@ fn problems(state: &State) -> Vec<String> {
 
 #[test]
 fn a_stale_diagnostic_is_one_line_and_one_problem() {
-    let of_member = Diagnostic::stale("is unreachable").about("member ohio").caused_by(Cause::Cluster("ohio".into()));
+    let of_member = Finding::stale("is unreachable").about("member ohio").caused_by(Cause::Cluster("ohio".into()));
     let mut state = state_with(SourceStatus::with_findings([
-        Diagnostic::stale("the host is unreachable"),
+        Finding::stale("the host is unreachable"),
         of_member,
-        Diagnostic::new(Reason::ZoneStoreDamaged, "the records are damaged").mark_stale(),
-        Diagnostic::new(Reason::ZoneStoreDamaged, "the copy is damaged"),
+        Finding::new(Reason::ZoneStoreDamaged, "the records are damaged").mark_stale(),
+        Finding::new(Reason::ZoneStoreDamaged, "the copy is damaged"),
     ]));
     assert_eq!(
         state.status(NOW).stale,
@@ -49,7 +49,7 @@ fn a_stale_diagnostic_is_one_line_and_one_problem() {
 
 #[test]
 fn staleness_alone_is_no_finding_about_the_input() {
-    let state = state_with(SourceStatus::with_findings([Diagnostic::stale("the host is unreachable")]));
+    let state = state_with(SourceStatus::with_findings([Finding::stale("the host is unreachable")]));
     assert_eq!(state.source_diagnostics().count(), 0);
     assert_eq!(state.status(NOW).findings, state_with(SourceStatus::default()).status(NOW).findings);
 }

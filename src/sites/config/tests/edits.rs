@@ -173,7 +173,7 @@ impl Replica {
     #[track_caller]
     fn assert_in_force(&self, words: &str, refusals: usize) {
         assert_eq!(self.engine.facts().policy(&policy_key().namespaced_name()), Some(&policy(words).into()), "{words}");
-        assert_eq!(self.sites.edits.findings().filter_map(Diagnostic::refused_key).count(), refusals, "{words}");
+        assert_eq!(self.sites.edits.findings().filter_map(Finding::refused_key).count(), refusals, "{words}");
     }
 }
 

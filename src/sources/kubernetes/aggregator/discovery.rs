@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     Object, ObjectKey, ObjectRef, ResourceKind,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
 };
 
@@ -46,7 +46,7 @@ pub(super) fn findings<'a>(
     is_healthy: bool,
     grant: &str,
     subject: impl Fn(&str) -> ObjectRef,
-) -> Vec<Diagnostic> {
+) -> Vec<Finding> {
     let mut findings = SortedMap::new();
     let mut absent = BTreeSet::new();
     let mut forbidden = BTreeSet::new();
@@ -63,7 +63,7 @@ pub(super) fn findings<'a>(
         } else if report.missing {
             let message = format!("the API server no longer serves {resource}; the last known state stays");
             let help = "install the CRD again; if the resource is no longer used, disable its source";
-            Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_severity(Severity::Warning)
+            Finding::new(Reason::ResourceNotServed, message).help(help).with_severity(Severity::Warning)
         } else if let Some(error) =
             report.error.filter(|error| error.is_kind_specific() || (is_healthy && error.is_persistent()))
         {
@@ -74,7 +74,7 @@ pub(super) fn findings<'a>(
             }
             let state = if is_known { "the last known state stays" } else { "their names are not known yet" };
             let message = format!("{resource} cannot be read for discovery: {}; {state}", error.message);
-            let finding = Diagnostic::new(error.finding_reason(), message);
+            let finding = Finding::new(error.finding_reason(), message);
             if error.reason == "Forbidden" { finding.help(grant) } else { finding }
         } else {
             continue;
@@ -84,14 +84,13 @@ pub(super) fn findings<'a>(
     }
     if !forbidden.is_empty() {
         let resources = Vec::from_iter(forbidden).join(", ");
-        let finding =
-            Diagnostic::new(Reason::ResourceForbidden, format!("skipped {resources}, which you may not list"));
+        let finding = Finding::new(Reason::ResourceForbidden, format!("skipped {resources}, which you may not list"));
         findings.insert(resources, finding.with_severity(Severity::Info));
     }
     if !absent.is_empty() {
         let resources = Vec::from_iter(absent).join(", ");
         let message = format!("the API server does not serve {resources}, so no names are discovered from them");
-        let finding = Diagnostic::new(Reason::ResourceNotServed, message)
+        let finding = Finding::new(Reason::ResourceNotServed, message)
             .help("to use them here, install their CRDs; mcdns notices that without a restart");
         findings.insert(resources, finding.with_severity(Severity::Info));
     }

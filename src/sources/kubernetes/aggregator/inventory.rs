@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    ClusterFact, ClusterName, Inventories, Inventory, Object, ObjectKey, Resource, check::Diagnostic,
+    ClusterFact, ClusterName, Inventories, Inventory, Object, ObjectKey, Resource, check::Finding,
     collections::SortedMap, discovery::KarmadaMembers,
 };
 
@@ -77,7 +77,7 @@ impl MemberInventory {
         if let Resource::Cluster(fact) = &self.clusters.get(name)?.object.resource { Some(fact) } else { None }
     }
 
-    pub(super) fn findings(&self) -> &[Diagnostic] {
+    pub(super) fn findings(&self) -> &[Finding] {
         self.inventories.findings()
     }
 

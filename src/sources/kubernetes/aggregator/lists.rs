@@ -9,7 +9,7 @@ use std::sync::Arc;
 use mcdns_api::StandingChange;
 use mcdns_model::{
     ObjectRef, ResourceKind, Scope, WorkloadRef,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     health::ProbeOutcome,
     report::{DISCOVERY_CONDITION, ListId, ListState, Lists, SiteReport},
     site::{Statement, config},
@@ -69,7 +69,7 @@ impl ReportWatch {
     }
 
     /// Returns the finding about the report, if it is needed and cannot be used.
-    pub(super) fn finding(&self, is_host_only: bool) -> Option<Diagnostic> {
+    pub(super) fn finding(&self, is_host_only: bool) -> Option<Finding> {
         let mut sent = self.sent.iter().flat_map(|lists| lists.states.keys());
         if self.latest.is_none() && sent.all(|list| list.kind.is_for_records()) {
             return None;
@@ -92,7 +92,7 @@ impl ReportWatch {
             Some(_) => "the last good report stays in use",
             None => "a new replica knows only the members that it can read",
         };
-        let finding = Diagnostic::new(Reason::ReportUnusable, format!("{why}; {effect}")).help(help);
+        let finding = Finding::new(Reason::ReportUnusable, format!("{why}; {effect}")).help(help);
         Some(
             finding.with_severity(Severity::Warning).with_subject(ObjectRef::HostResource(report.name.as_str().into())),
         )

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, Inventory, ObjectKey, ObjectRef, Resource, ResourceKind, Unreadable,
-    check::{Diagnostic, Reason, Severity},
+    check::{Finding, Reason, Severity},
     collections::SortedMap,
     health::ProbeOutcome,
 };
@@ -33,7 +33,7 @@ type UnreadableKinds = SortedMap<ResourceKind, Unreadable>;
 #[derive(Default)]
 pub(super) struct Reporter {
     report: watch::Sender<Arc<Report>>,
-    diagnostics: watch::Sender<Vec<Diagnostic>>,
+    diagnostics: watch::Sender<Vec<Finding>>,
     /// The members that the engine has been told cannot be contacted.
     uncontacted: BTreeSet<ClusterName>,
 }
@@ -54,7 +54,7 @@ impl Reporter {
         self.report.subscribe()
     }
 
-    pub(super) fn diagnostics(&self) -> watch::Receiver<Vec<Diagnostic>> {
+    pub(super) fn diagnostics(&self) -> watch::Receiver<Vec<Finding>> {
         self.diagnostics.subscribe()
     }
 
@@ -78,7 +78,7 @@ impl Reporter {
             self.add_uncontacted(watched, &mut report, pending);
         }
         findings.sort_unstable();
-        report.findings = findings.iter().map(|diagnostic| diagnostic.finding.clone()).collect();
+        report.findings = findings.iter().map(|diagnostic| diagnostic.clone()).collect();
         // Stored first, so that a receiver of the report never reads older diagnostics.
         self.diagnostics.send_replace(findings);
         self.report.send_if_modified(|current| {
@@ -112,7 +112,7 @@ impl Reporter {
     }
 }
 
-fn host_report(watched: Watched<'_>, findings: &mut Vec<Diagnostic>) -> ClusterReport {
+fn host_report(watched: Watched<'_>, findings: &mut Vec<Finding>) -> ClusterReport {
     let Host { cluster, site_report, secrets, .. } = watched.host;
     let mut report = cluster_report(cluster, findings);
     let of_kubefed = cluster.watches.iter().zip(&report.kinds).filter(|(one, _)| !one.row.is_discovery());
@@ -141,13 +141,13 @@ fn member_report(
     entry: &ObjectKey,
     member: &Member,
     health: &HealthStatus,
-    findings: &mut Vec<Diagnostic>,
+    findings: &mut Vec<Finding>,
 ) -> (ClusterReport, Option<UnreadableKinds>) {
     let mut report = cluster_report(&member.cluster, findings);
     report.misconfigured = member.client_error().cloned();
     report.health = Some(health_report(member, health));
 
-    let about = |reason: Reason, why: &Unreadable| Diagnostic::new(reason, &*why.message).with_subject(entry);
+    let about = |reason: Reason, why: &Unreadable| Finding::new(reason, &*why.message).with_subject(entry);
     let problems = unreadable(member, &report.kinds);
     let is_kubefed = member.settings().is_kubefed();
     let is_joined = is_kubefed && member.settings().route == Route::Direct;
@@ -169,7 +169,7 @@ fn member_report(
     // failing probe then needs a finding of its own.
     let probe_failure = if health.is_own() && is_kubefed { None } else { probe_failure(member) };
     match member.client_error() {
-        Some(why) => findings.push(Diagnostic::new(Reason::MemberMisconfigured, why).with_subject(entry)),
+        Some(why) => findings.push(Finding::new(Reason::MemberMisconfigured, why).with_subject(entry)),
         None => findings.extend(probe_failure.as_ref().map(|why| about(Reason::MemberProbeFailing, why))),
     }
     // The errors of single kinds count only while the member is ready, and once every kind has been tried.
@@ -202,7 +202,7 @@ fn health_report(member: &Member, health: &HealthStatus) -> HealthReport {
     }
 }
 
-fn cluster_report(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterReport {
+fn cluster_report(cluster: &Cluster, findings: &mut Vec<Finding>) -> ClusterReport {
     let kinds = cluster.watches.iter().map(|watched| {
         findings.extend(lock(&watched.cache).findings());
         KindReport { needed: watched.install_help.is_some(), ..watched.stats.report() }
@@ -212,29 +212,29 @@ fn cluster_report(cluster: &Cluster, findings: &mut Vec<Diagnostic>) -> ClusterR
 }
 
 /// The finding about a watch of the host that needs human attention.
-fn host_finding(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -> Option<Diagnostic> {
+fn host_finding(watched: &WatchState, report: &KindReport, awaits_traffic: bool) -> Option<Finding> {
     let object = ObjectRef::HostResource(report.name.as_str().into());
     if let Some(refusal) = watched.stats.refusal() {
         if awaits_traffic && !watched.read {
             let effect = if watched.is_known() { "ignores them" } else { "does not answer without them" };
             let message = format!("{refusal}; the host has policies or drains, and this server {effect}");
             let help = "let this server list and watch the kind; the chart grants that";
-            return Some(Diagnostic::new(Reason::ResourceForbidden, message).help(help).with_subject(object));
+            return Some(Finding::new(Reason::ResourceForbidden, message).help(help).with_subject(object));
         }
         // An installation that never had the permission gets no finding.
-        let finding = Diagnostic::new(Reason::ResourceForbidden, format!("{refusal}; the last known state stays"));
+        let finding = Finding::new(Reason::ResourceForbidden, format!("{refusal}; the last known state stays"));
         let was_readable = report.synced || report.objects > 0;
         return was_readable.then(|| finding.with_severity(Severity::Warning).with_subject(object));
     }
     if report.missing {
         let help = watched.install_help?;
         let message = "the API server does not have this kind, so none of its objects are known";
-        return Some(Diagnostic::new(Reason::ResourceNotServed, message).help(help).with_subject(object));
+        return Some(Finding::new(Reason::ResourceNotServed, message).help(help).with_subject(object));
     }
     let error = report.error.as_ref().filter(|error| error.is_kind_specific() || error.is_persistent())?;
     let waits = if watched.is_known() { "" } else { ", and what depends on it is not written" };
     let message = format!("{}; {}{waits}", error.message, effect_message(report));
-    let finding = Diagnostic::new(error.finding_reason(), message);
+    let finding = Finding::new(error.finding_reason(), message);
     // Not being able to read an optional kind only matters while its objects are unknown.
     let optional = watched.install_help.is_none() && watched.is_known();
     let severity = if optional { Severity::Info } else { finding.severity };
@@ -242,10 +242,10 @@ fn host_finding(watched: &WatchState, report: &KindReport, awaits_traffic: bool)
 }
 
 /// Returns a finding if Secrets cannot be watched. They are then polled, so new tokens are noticed later.
-fn secrets_finding(report: &KindReport) -> Option<Diagnostic> {
+fn secrets_finding(report: &KindReport) -> Option<Finding> {
     let error = report.error.as_ref().filter(|error| error.is_kind_specific())?;
     let message = format!("{}; changed tokens of members are noticed later", error.message);
-    let finding = Diagnostic::new(error.finding_reason(), message);
+    let finding = Finding::new(error.finding_reason(), message);
     Some(finding.with_severity(Severity::Warning).with_subject(ObjectRef::HostResource(report.name.as_str().into())))
 }
 

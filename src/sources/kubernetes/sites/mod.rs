@@ -27,7 +27,7 @@ use kube::Client;
 use mcdns_api::site::{SiteSpec, SiteStatus};
 use mcdns_config::Settings;
 use mcdns_model::{
-    check::{Cause, Diagnostic, Reason, Severity},
+    check::{Cause, Finding, Reason, Severity},
     collections::SortedMap,
     discovery::InventoryOptions,
     report::SiteReport,
@@ -101,7 +101,7 @@ pub struct SiteReader {
     /// A server that may have a newer version of the local site's report than this replica. See
     /// [`Collector::server_ahead`].
     server_ahead: Option<SiteName>,
-    findings: Vec<Diagnostic>,
+    findings: Vec<Finding>,
 }
 
 /// A wait until the Sites and all servers have been read, or have failed.
@@ -234,7 +234,7 @@ impl SiteReader {
             None => self.was_linked(),
         });
         let unreadable = unreadable.map(|why| format!("this site is linked, but its {why}"));
-        let warning = |message| Diagnostic::new(Reason::SiteUnreachable, message).with_severity(Severity::Warning);
+        let warning = |message| Finding::new(Reason::SiteUnreachable, message).with_severity(Severity::Warning);
         let of_servers = self.connections.iter().filter_map(|(site, one)| {
             Some(warning(format!("site {site}: {}", one.problem()?)).caused_by(Cause::Site(site.clone())))
         });

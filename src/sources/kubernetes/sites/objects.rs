@@ -19,7 +19,7 @@ use mcdns_api::{
 };
 use mcdns_model::{
     Timestamp,
-    check::{Diagnostic, Reason, shorten},
+    check::{Finding, Reason, shorten},
     collections::{CollectBTree as _, SortedMap},
     site::{
         Link, Links, SiteName, SiteRole,
@@ -59,7 +59,7 @@ pub(super) struct SiteDirectory {
     pub(super) sites: SortedMap<SiteName, Site>,
     /// The site that writes its report to each namespace.
     inboxes: SortedMap<String, SiteName>,
-    pub(super) findings: Vec<Diagnostic>,
+    pub(super) findings: Vec<Finding>,
 }
 
 impl Site {
@@ -128,8 +128,7 @@ impl SiteDirectory {
                 next.sites.insert(name.clone(), site.clone());
             }
             next.findings.extend(problem.map(|why| {
-                let finding =
-                    Diagnostic::new(Reason::SiteInvalid, why).about(format!("Site {}/{name}", self.namespace));
+                let finding = Finding::new(Reason::SiteInvalid, why).about(format!("Site {}/{name}", self.namespace));
                 finding.help("correct the Site, or run `mcdns link CONTEXT...` again")
             }));
         }
@@ -164,11 +163,11 @@ impl SiteDirectory {
         name.unwrap_or(&self.configured).clone()
     }
 
-    fn name_finding(&self) -> Option<Diagnostic> {
+    fn name_finding(&self) -> Option<Finding> {
         let Self { own, configured, namespace, .. } = self;
         (!configured.is_empty() && own != configured).then(|| {
             let message = format!("site.name is `{configured}`, but this site is linked as {own}, and keeps that name");
-            Diagnostic::new(Reason::SiteInvalid, message)
+            Finding::new(Reason::SiteInvalid, message)
                 .about(format!("Site {namespace}/{own}"))
                 .help(format!("set site.name to {own}; to rename the site, run `mcdns unlink {own}` and link it again"))
         })

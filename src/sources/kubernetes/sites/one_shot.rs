@@ -7,7 +7,7 @@ use jiff::fmt::rfc2822::DateTimeParser;
 use kube::{Client, client::Body};
 use mcdns_model::{
     Timestamp,
-    check::{Diagnostic, Reason},
+    check::{Finding, Reason},
     report::SiteReport,
     site::SiteRole,
 };
@@ -29,11 +29,7 @@ use crate::kubernetes::{
 
 /// Returns events for the links, reports and heartbeats in a host, with findings. A failure to list the Sites is
 /// ignored, unless the local report `own` shows that the site is linked.
-pub async fn read_sites(
-    client: &Client,
-    namespace: &str,
-    own: Option<&SiteReport>,
-) -> (Vec<SiteEvent>, Vec<Diagnostic>) {
+pub async fn read_sites(client: &Client, namespace: &str, own: Option<&SiteReport>) -> (Vec<SiteEvent>, Vec<Finding>) {
     let (mut memory, is_linked) = (LinkMemory::default(), own.is_some_and(|report| report.site.is_some()));
     if let Some(report) = own {
         memory.note_report(report);
@@ -76,10 +72,10 @@ async fn clock_lead(client: &Client) -> Option<i64> {
     Some(now().0.saturating_sub(date.as_millisecond()))
 }
 
-async fn list<T>(client: &Client, resource: Resource, parse: fn(Value) -> T) -> Result<Namespaces<T>, Box<Diagnostic>> {
+async fn list<T>(client: &Client, resource: Resource, parse: fn(Value) -> T) -> Result<Namespaces<T>, Box<Finding>> {
     let failed = |failure: ApiError| {
         let why = format!("{} objects cannot be listed: {}", resource.name, failure.message());
-        Box::new(Diagnostic::new(Reason::SiteUnreachable, format!("other sites are not fully known, because {why}")))
+        Box::new(Finding::new(Reason::SiteUnreachable, format!("other sites are not fully known, because {why}")))
     };
     let path = format!("{}?fieldSelector={}", resource.paths[0], escape(&resource.fields));
     let text =

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use mcdns_api::traffic::DrainSpec;
 use mcdns_dns::Ttl;
-use mcdns_model::{Resource, check::Diagnostic, traffic::Drain};
+use mcdns_model::{Resource, check::Finding, traffic::Drain};
 
 use super::{duration, each, number, policy::pool_name, read_spec};
 use crate::objects::{
@@ -23,7 +23,7 @@ pub(in crate::objects) fn drain(input: &mut Input<'_>) -> Parsed {
 }
 
 /// Validates the spec of a Drain and fills in its defaults, by the same rules as the parser.
-pub fn validate_drain(spec: &DrainSpec) -> Result<Drain, Box<Diagnostic>> {
+pub fn validate_drain(spec: &DrainSpec) -> Result<Drain, Box<Finding>> {
     convert(spec).map_err(|error| Box::new(error.into()))
 }
 

@@ -39,7 +39,7 @@ impl Replica {
     fn assert_drains(&self, words: &str, refusals: usize) {
         let in_force = self.engine.facts().traffic_object(&drain_key()).expect("a Drain");
         assert_eq!(in_force.resource, drain(words), "{words}");
-        assert_eq!(self.sites.edits.findings().filter_map(Diagnostic::refused_key).count(), refusals, "{words}");
+        assert_eq!(self.sites.edits.findings().filter_map(Finding::refused_key).count(), refusals, "{words}");
     }
 }
 

@@ -162,7 +162,7 @@ impl Files {
     /// All findings, as text.
     pub(super) fn findings(&self) -> String {
         let all = self.directory.findings().into_iter().chain(self.engine.inspect().diagnose());
-        all.map(|one| one.finding.to_string().replace(&*self.root.path().to_string_lossy(), ".") + "\n").collect()
+        all.map(|one| one.to_string().replace(&*self.root.path().to_string_lossy(), ".") + "\n").collect()
     }
 }
 

@@ -400,7 +400,7 @@ proptest! {
             rebuilt.put(&format!("members/{member}/all.yaml"), &objects.join("\n---\n"));
         }
         let findings = |files: &Files| {
-            let mut all: Vec<_> = files.engine.inspect().diagnose().into_iter().map(|one| Finding { place: None, ..one.finding }).collect();
+            let mut all: Vec<_> = files.engine.inspect().diagnose().into_iter().map(|one| Finding { place: None, ..one }).collect();
             all.sort();
             all
         };

@@ -23,7 +23,7 @@ fn federation(kind: &str, in_ohio: &str, in_paris: &str) -> Files {
 
 fn warnings(files: &Files) -> Vec<String> {
     let all = files.engine.inspect().diagnose().into_iter();
-    all.filter(|one| one.reason.as_str() == "mixed-addresses").map(|one| one.finding.message).collect()
+    all.filter(|one| one.reason.as_str() == "mixed-addresses").map(|one| one.message).collect()
 }
 
 fn warning(name: &str, public: &str, private: &str) -> String {

@@ -349,7 +349,7 @@ fn known(observer: &Observer) -> Vec<(ObjectKey, Arc<Object>)> {
 fn problems(observer: &Observer) -> String {
     let findings = observer.handle.findings().into_iter().chain(observer.engine.inspect().diagnose());
     let host = observer.handle.reports().borrow().host.trouble();
-    findings.map(|one| one.finding.to_string()).chain(host).collect::<Vec<_>>().join("\n")
+    findings.map(|one| one.to_string()).chain(host).collect::<Vec<_>>().join("\n")
 }
 
 /// Waits until the problems contain `fragment`, and returns them.
