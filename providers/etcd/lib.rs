@@ -82,27 +82,14 @@ pub fn open(
     Ok(Arc::new(Etcd::open(name, zones, manager, section)?))
 }
 
-/// Like [`open`], with the errors as text.
-pub fn publisher(
-    name: &str,
-    zones: &[OwnerName],
-    manager: &ManagerId,
-    section: &Value,
-) -> Result<Arc<dyn Publisher>, Vec<String>> {
-    open(name, zones, manager, section).map_err(SettingError::texts)
-}
-
 impl Etcd {
-    /// Like [`publisher`], but returns the concrete type.
-    ///
-    /// # Errors
-    ///
-    /// As for [`publisher`].
-    pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
-        Self::open(name, zones, manager, section).map_err(SettingError::texts)
-    }
-
-    fn open(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<SettingError>> {
+    /// Like [`open`], but returns the concrete type.
+    pub fn open(
+        name: &str,
+        zones: &[OwnerName],
+        manager: &ManagerId,
+        section: &Value,
+    ) -> Result<Self, Vec<SettingError>> {
         let settings = Arc::new(Settings::read(section, zones)?);
         let mut types = vec![
             RecordType::A,

@@ -135,12 +135,6 @@ impl Memory {
         Self { name: name.to_owned(), capabilities, registry, store, pause_lock: PauseLock::default() }
     }
 
-    /// Replaces the capabilities.
-    #[must_use]
-    pub fn with_capabilities(self, capabilities: Capabilities) -> Self {
-        Self { capabilities, ..self }
-    }
-
     /// Simulates a process that freezes between checking its leadership and writing. Batches wait at that point until
     /// the returned guard is dropped.
     pub fn pause(&self) -> Option<futures::lock::OwnedMutexGuard<()>> {

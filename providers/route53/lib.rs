@@ -62,7 +62,7 @@ mod verify;
 mod wire;
 mod zones;
 
-pub use settings::{HELP as SETTINGS_HELP, help as settings_help, may_share_zone, overlap};
+pub use settings::{HELP as SETTINGS_HELP, may_share_zone, overlap};
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -190,16 +190,6 @@ pub fn open(
         leases: Mutex::default(),
         has_logged_denial: AtomicBool::default(),
     }))
-}
-
-/// Like [`open`], with the errors as text.
-pub fn publisher(
-    name: &str,
-    zones: &[OwnerName],
-    manager: &ManagerId,
-    section: &serde_json::Value,
-) -> Result<Arc<dyn Publisher>, Vec<String>> {
-    open(name, zones, manager, section).map_err(SettingError::texts)
 }
 
 impl ClientRouter for Route53 {

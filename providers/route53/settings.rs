@@ -105,9 +105,8 @@ pub(crate) enum ZoneType {
     Private,
 }
 
-/// The expected value of each key, for help texts. The array's length is part of the public API, so newer keys are only
-/// in `settings_help`.
-pub const HELP: [(&str, &str); 20] = [
+/// The expected value of each key, for help texts.
+pub const HELP: [(&str, &str); 22] = [
     ("endpoint", "a URL, such as http://127.0.0.1:4566"),
     ("stsEndpoint", "a URL, such as https://sts.eu-central-1.amazonaws.com"),
     ("region", "a region, such as us-east-1 or cn-northwest-1"),
@@ -128,15 +127,13 @@ pub const HELP: [(&str, &str); 20] = [
     ("batchCharacters", "a number from 4096 to 32000"),
     ("requestsPerSecond", "a number of at least 1"),
     ("ownership", "a mapping of prefix, suffix, wildcardReplacement, formerOwners, encrypt and keyFile"),
+    (
+        "quotas",
+        "a mapping of recordSets, requests, changes, createHealthCheck and deleteHealthCheck, such as \
+         {changes: {burst: 3000, perSecond: 200}}",
+    ),
+    ("targetHealth", "a mapping of names to true or false, such as {www.example.com: false}"),
 ];
-
-/// Help texts of all keys.
-pub fn help() -> Vec<(&'static str, &'static str)> {
-    let quotas = "a mapping of recordSets, requests, changes, createHealthCheck and deleteHealthCheck, such as \
-                  {changes: {burst: 3000, perSecond: 200}}";
-    let target_health = "a mapping of names to true or false, such as {www.example.com: false}";
-    HELP.into_iter().chain([("quotas", quotas), ("targetHealth", target_health)]).collect()
-}
 
 impl Default for Settings {
     fn default() -> Self {
@@ -187,7 +184,7 @@ pub fn may_share_zone(one: &Value, other: &Value) -> bool {
 impl Settings {
     /// Reads the section.
     pub(crate) fn read(section: &Value) -> Result<Self, Vec<SettingError>> {
-        let (settings, mut errors): (Self, _) = parse_section(section, &help());
+        let (settings, mut errors): (Self, _) = parse_section(section, &HELP);
         errors.extend(settings.out_of_range());
         if errors.is_empty() { Ok(settings) } else { Err(errors) }
     }
@@ -354,7 +351,7 @@ mod tests {
         assert_eq!(settings.zone_tags["v"], "2");
         assert_eq!(settings.zones_cache, Duration::from_mins(30));
         let keys: BTreeSet<&str> = section.as_object().expect("a mapping").keys().map(String::as_str).collect();
-        let known: BTreeSet<&str> = help().iter().map(|(key, _)| *key).collect();
+        let known: BTreeSet<&str> = HELP.iter().map(|(key, _)| *key).collect();
         assert_eq!(keys, known, "help and example have every key");
     }
 

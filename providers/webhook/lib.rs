@@ -34,7 +34,7 @@ mod lease;
 mod settings;
 mod wire;
 
-pub use settings::{HELP as SETTINGS_HELP, help as settings_help, overlap};
+pub use settings::{HELP as SETTINGS_HELP, overlap};
 
 use std::{
     collections::BTreeMap,
@@ -72,16 +72,6 @@ pub fn open(
 ) -> Result<Arc<dyn Publisher>, Vec<SettingError>> {
     let webhook = Webhook::open(name, zones, manager, section)?;
     Ok(if webhook.flattens { Arc::new(flatten::Flattening(webhook)) } else { Arc::new(webhook) })
-}
-
-/// Like [`open`], with the errors as text.
-pub fn publisher(
-    name: &str,
-    zones: &[OwnerName],
-    manager: &ManagerId,
-    section: &Value,
-) -> Result<Arc<dyn Publisher>, Vec<String>> {
-    open(name, zones, manager, section).map_err(SettingError::texts)
 }
 
 /// The publisher.
@@ -123,12 +113,13 @@ struct State {
 }
 
 impl Webhook {
-    /// Like [`publisher`], but returns the concrete type and ignores `flattenFallbacks`.
-    pub fn new(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<String>> {
-        Self::open(name, zones, manager, section).map_err(SettingError::texts)
-    }
-
-    fn open(name: &str, zones: &[OwnerName], manager: &ManagerId, section: &Value) -> Result<Self, Vec<SettingError>> {
+    /// Like [`open`], but returns the concrete type and ignores `flattenFallbacks`.
+    pub fn open(
+        name: &str,
+        zones: &[OwnerName],
+        manager: &ManagerId,
+        section: &Value,
+    ) -> Result<Self, Vec<SettingError>> {
         let Settings { client, types, registry, flattens, min_ttl } = Settings::read(section, manager)?;
         let capabilities =
             Capabilities { alias: true, identifiers: true, max_groups: MAX_GROUPS, ..Capabilities::plain(types) };

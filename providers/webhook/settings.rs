@@ -22,22 +22,16 @@ const MAX_TIMEOUT: u64 = 3600;
 /// Default limit of a body in octets, that of external-dns: 32 MiB.
 const MAX_BODY: usize = 33_554_432;
 
-/// The expected value of each key, for help texts. The array's length is part of the public API, so newer keys are only
-/// in `settings_help`.
-pub const HELP: [(&str, &str); 5] = [
+/// The expected value of each key, for help texts.
+pub const HELP: [(&str, &str); 7] = [
     ("url", "where the provider listens, such as http://127.0.0.1:8888"),
     ("timeout", "a number of seconds, or a duration such as 1m"),
     ("maxBody", "a number of octets, or a size such as 32MiB"),
     ("types", "a list of record types, such as [A, AAAA, CNAME]"),
     ("ownership", "a mapping of prefix, suffix, wildcardReplacement, formerOwners, encrypt and keyFile"),
+    ("flattenFallbacks", "true or false"),
+    ("minTtl", "a number of seconds, such as 60"),
 ];
-
-/// Help texts of all keys.
-pub fn help() -> Vec<(&'static str, &'static str)> {
-    HELP.into_iter()
-        .chain([("flattenFallbacks", "true or false"), ("minTtl", "a number of seconds, such as 60")])
-        .collect()
-}
 
 /// The `webhook` section of the settings, before validation.
 #[derive(Debug, Default, Deserialize)]
@@ -54,8 +48,7 @@ struct Section {
 
 /// Whether two publishers write to the same provider.
 pub fn overlap(one: &Value, other: &Value) -> Overlap {
-    let url =
-        |section| parse_section::<Section>(section, &help()).0.url.map(|url| url.trim_end_matches('/').to_owned());
+    let url = |section| parse_section::<Section>(section, &HELP).0.url.map(|url| url.trim_end_matches('/').to_owned());
     if url(one) == url(other) { Overlap::All } else { Overlap::Nothing }
 }
 
@@ -72,7 +65,7 @@ pub(crate) struct Settings {
 impl Settings {
     /// Reads a section.
     pub(crate) fn read(section: &Value, manager: &ManagerId) -> Result<Self, Vec<SettingError>> {
-        let (section, mut errors): (Section, _) = parse_section(section, &help());
+        let (section, mut errors): (Section, _) = parse_section(section, &HELP);
         let timeout = section.timeout.map_or(Duration::from_secs(TIMEOUT), |span| span.0);
         if !(Duration::from_secs(1)..=Duration::from_secs(MAX_TIMEOUT)).contains(&timeout) {
             let timeout = timeout.as_secs_f64();

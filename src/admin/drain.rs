@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// The phase of a drain without a status.
-pub const NOT_STARTED: &str = "NotStarted";
+pub(crate) const NOT_STARTED: &str = "NotStarted";
 
 /// A drain and its progress; an item of `/drains`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

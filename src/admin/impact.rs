@@ -105,7 +105,7 @@ pub fn state_label(state: WorkloadState) -> &'static str {
         WorkloadState::Down => "Down",
         WorkloadState::Reduced => "Reduced",
         WorkloadState::Healthy => "Healthy",
-        _ => "Unknown",
+        WorkloadState::Unknown => "Unknown",
     }
 }
 

@@ -89,7 +89,7 @@ pub struct ObjectName {
 }
 
 /// Parses a kind as `kubectl` accepts it. A record object stands for its Service or Ingress.
-pub fn parse_kind(text: &str) -> Option<WorkloadKind> {
+pub(crate) fn parse_kind(text: &str) -> Option<WorkloadKind> {
     let text = text.to_ascii_lowercase();
     let text = match text.as_str() {
         "svc" | "servicednsrecord" => "service",

@@ -4,9 +4,8 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::meta::{LoadBalancerStatus, Metadata};
+use crate::meta::Metadata;
 
 /// A member cluster as the host knows it (`core.kubefed.io/v1beta1`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,96 +102,6 @@ pub struct ClusterCondition {
     pub kind: String,
 }
 
-/// Load balancers of a service per cluster (`core.kubefed.io/v1alpha1`); the fields are top-level.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct FederatedServiceStatus {
-    /// `core.kubefed.io/v1alpha1`.
-    pub api_version: Cow<'static, str>,
-    /// Sorted by cluster.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub cluster_status: Vec<ClusterServiceStatus>,
-    /// `FederatedServiceStatus`.
-    pub kind: Cow<'static, str>,
-    /// Namespace and name are those of the Service.
-    #[serde(default)]
-    pub metadata: Metadata,
-}
-
-/// One cluster of a [`FederatedServiceStatus`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ClusterServiceStatus {
-    /// Name of the KubeFedCluster.
-    pub cluster_name: String,
-    /// `status` of the Service there.
-    #[serde(default)]
-    pub status: ServiceStatus,
-}
-
-/// `status` of a Service.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ServiceStatus {
-    /// Addresses at which it receives traffic.
-    #[serde(default)]
-    pub load_balancer: LoadBalancerStatus,
-}
-
-/// A Service that is propagated to members (`types.kubefed.io/v1beta1`, kind `FederatedService`).
-pub type FederatedService = Federated;
-
-/// An Ingress that is propagated to members (`types.kubefed.io/v1beta1`, kind `FederatedIngress`).
-pub type FederatedIngress = Federated;
-
-/// Any object that is propagated to members.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Federated {
-    /// `types.kubefed.io/v1beta1` or `v1alpha1`.
-    pub api_version: Cow<'static, str>,
-    /// `Federated` and the kind of the target.
-    pub kind: Cow<'static, str>,
-    /// Namespace and name are those of the target.
-    #[serde(default)]
-    pub metadata: Metadata,
-    /// What is propagated, and where.
-    pub spec: FederatedSpec,
-}
-
-/// `spec` of a federated object.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FederatedSpec {
-    /// Differences per cluster; nothing here reads them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub overrides: Vec<Value>,
-    /// Where to; absent means nowhere.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub placement: Option<Placement>,
-    /// The object in the members; nothing here reads it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub template: Option<Value>,
-}
-
-/// `spec.placement`: the list wins over the selector whenever it is present, and empty means nowhere.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Placement {
-    /// Selects KubeFedClusters by their labels; `{}` selects all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cluster_selector: Option<LabelSelector>,
-    /// The clusters themselves.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clusters: Option<Vec<ClusterReference>>,
-}
-
-/// One item of `spec.placement.clusters`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterReference {
-    /// Name of a KubeFedCluster.
-    pub name: String,
-}
-
 /// Kubernetes label selector; all of its requirements must hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -240,15 +149,5 @@ mod tests {
         });
         let cluster: KubeFedCluster = serde_json::from_value(written.clone()).expect("as KubeFed writes it");
         assert_eq!(serde_json::to_value(&cluster).expect("plain data"), written);
-    }
-
-    #[test]
-    fn an_empty_list_of_clusters_is_not_an_absent_one() {
-        let nowhere: Placement = serde_json::from_value(json!({"clusters": []})).expect("a placement");
-        assert_eq!(nowhere.clusters, Some(Vec::new()));
-        assert_eq!(serde_json::to_value(&nowhere).expect("plain data"), json!({"clusters": []}));
-        let everywhere: Placement = serde_json::from_value(json!({"clusterSelector": {}})).expect("a placement");
-        assert_eq!(everywhere.clusters, None);
-        assert_eq!(everywhere.cluster_selector, Some(LabelSelector::default()));
     }
 }

@@ -28,9 +28,8 @@ pub use dns::{
     IngressDnsRecordSpec, IngressDnsRecordStatus, ServiceDnsRecord, ServiceDnsRecordSpec, ServiceDnsRecordStatus,
 };
 pub use federation::{
-    ClusterCondition, ClusterReference, ClusterServiceStatus, ClusterSpec, ClusterStatus, FederatedIngress,
-    FederatedService, FederatedServiceStatus, FederatedSpec, KubeFedCluster, LabelSelector, LabelSelectorRequirement,
-    Placement, has_valid_port,
+    ClusterCondition, ClusterSpec, ClusterStatus, KubeFedCluster, LabelSelector, LabelSelectorRequirement,
+    has_valid_port,
 };
 pub use meta::{Condition, List, LoadBalancerIngress, LoadBalancerStatus, Metadata, OwnerReference};
 pub use standing::{FIELD_MANAGER, Kept, Standing, StandingChange, StandingCondition, StandingKey, StandingKind};

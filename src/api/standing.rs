@@ -149,7 +149,7 @@ impl StandingKind {
     ];
 
     /// Whether it is the status of a record.
-    pub fn is_record_status(self) -> bool {
+    pub(crate) fn is_record_status(self) -> bool {
         matches!(self, Self::ServiceRecordStatus | Self::IngressRecordStatus)
     }
 

@@ -109,7 +109,7 @@ impl Output {
 
     /// For programs that read standard error: every message there becomes a log line. Logging must have been started.
     #[must_use]
-    pub fn for_programs(self) -> Self {
+    pub(crate) fn for_programs(self) -> Self {
         Self { stderr: Stderr::Log, ..self }
     }
 
@@ -119,17 +119,17 @@ impl Output {
     }
 
     /// True if standard error has colours.
-    pub fn colours_stderr(&self) -> bool {
+    pub(crate) fn colours_stderr(self) -> bool {
         self.stderr == Stderr::Coloured
     }
 
     /// Whether messages are written as log lines.
-    pub fn is_log(&self) -> bool {
+    pub(crate) fn is_log(self) -> bool {
         self.stderr == Stderr::Log
     }
 
     /// Escapes a line of text, and colours it if standard output has colours.
-    pub fn paint(&self, paint: Paint, text: &str) -> String {
+    pub(crate) fn paint(self, paint: Paint, text: &str) -> String {
         painted(self.colour_out, paint, &OneLine(text).to_string())
     }
 
@@ -228,7 +228,7 @@ impl Output {
     }
 
     /// A bar from 0 to 100 % on standard error. It is hidden unless that is a terminal.
-    pub fn progress_bar(&self) -> ProgressBar {
+    pub(crate) fn progress_bar(self) -> ProgressBar {
         let bar = if self.is_log() { ProgressBar::hidden() } else { ProgressBar::new(100) };
         if let Ok(style) = ProgressStyle::with_template("{bar:20} {pos:>3}% {elapsed:>3} {msg}") {
             bar.set_style(style);

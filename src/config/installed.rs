@@ -81,15 +81,15 @@ impl Settings {
             listen,
             zones,
             signing,
+            member_selector,
             empty_levels,
             status_entries,
             allow_loopback_targets,
             probes,
             dns_endpoint_groups,
+            publish,
             views,
             discovery_ttl,
-            member_selector,
-            publish,
             ..self.clone()
         })
     }

@@ -117,7 +117,7 @@ pub fn size(text: &str) -> Result<u64, ParseError> {
 }
 
 /// The shortest text that [`size`] reads as this number.
-pub fn show_size(octets: u64) -> String {
+pub(crate) fn show_size(octets: u64) -> String {
     ByteSize(octets).to_string()
 }
 
@@ -234,7 +234,7 @@ pub fn host_name(text: &str) -> Result<OwnerName, ParseError> {
 }
 
 /// A mailbox in SOA RNAME format (RFC 1035 section 3.3.13).
-pub fn mailbox(text: &str) -> Result<OwnerName, ParseError> {
+pub(crate) fn mailbox(text: &str) -> Result<OwnerName, ParseError> {
     if let Some((local, domain)) = text.split_once('@') {
         let help = format!("write it as a name: {}.{domain}", local.replace('.', "\\."));
         return Err(ParseError::new(format!("`{text}` is a mail address"), help));

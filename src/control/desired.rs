@@ -249,7 +249,7 @@ pub(crate) fn with_refusal(
 }
 
 /// Marks a Domain as invalid in its conditions. `conditions` is empty if it was never valid.
-pub fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &str) {
+pub(crate) fn refuse_domain(conditions: &mut Vec<Condition>, reason: &str, message: &str) {
     let stays = if conditions.is_empty() { "" } else { "; its last valid state stays in force" };
     let ready = Condition {
         last_transition_time: None,
@@ -271,7 +271,7 @@ pub fn domain_conditions(engine: &Engine) -> BTreeMap<NamespacedName, Vec<Condit
 
 /// The members' conditions other than health, without timestamps: `Held`, and unreadable kinds. Only true conditions
 /// are returned.
-pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition>> {
+pub(crate) fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition>> {
     // KubeFed's conditions of clusters have no `observedGeneration`.
     let condition = |kind: &str, reason: &str, message: &str| Condition {
         last_transition_time: None,
@@ -296,14 +296,9 @@ pub fn member_conditions(engine: &Engine) -> BTreeMap<ClusterName, Vec<Condition
     members
 }
 
-/// Every object that the host should contain: DNSEndpoints in each of these API groups, then records with status, each
-/// kind sorted by namespace and name.
-pub fn host_objects(engine: &Engine, endpoint_groups: &[String]) -> List<HostObject> {
-    host_objects_in(engine, None, endpoint_groups)
-}
-
-/// Like [`host_objects`], with the DNSEndpoints of this view.
-pub fn host_objects_in(engine: &Engine, view: Option<&str>, endpoint_groups: &[String]) -> List<HostObject> {
+/// Every object that the host should contain: the DNSEndpoints of a view in each of these API groups, then records with
+/// status, each kind sorted by namespace and name.
+pub fn host_objects(engine: &Engine, view: Option<&str>, endpoint_groups: &[String]) -> List<HostObject> {
     let view = endpoint_view(engine, view);
     let keys: Vec<&RecordId> = engine.inspect().record_ids().collect();
     let mut workloads = SortedSet::new();

@@ -61,9 +61,8 @@ pub mod traffic;
 pub mod unjoin;
 pub mod writer;
 
-pub use desired::{
-    HostObject, RecordObjects, Warning, domain_conditions, host_objects, member_conditions, refuse_domain,
-};
+pub use desired::{HostObject, RecordObjects, Warning, domain_conditions, host_objects};
+pub(crate) use desired::{member_conditions, refuse_domain};
 pub use events::{EventCounts, Notice, Recorder, Regarding, recorder};
 pub use host::ApiError;
 pub use lease::{Leadership, LeaseHandle, LeaseOptions, Stage};

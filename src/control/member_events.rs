@@ -26,7 +26,7 @@ use crate::{
 
 /// The annotation of a KubeFedCluster that enables Events in that member. Permission to create Events does not count as
 /// consent, because many tokens have all permissions.
-pub const EVENTS_ANNOTATION: &str = "mcdns.io/events";
+pub(crate) const EVENTS_ANNOTATION: &str = "mcdns.io/events";
 
 const PERIOD: Duration = Duration::from_secs(5);
 /// The most Events for one member in one period.

@@ -51,7 +51,7 @@ impl Notice {
     /// Returns the Event for a diagnostic. Problems that concern no single object are attached to the leader `lease`.
     ///
     /// Returns `None` if the subject is not in the host cluster, or if a condition already reports the problem.
-    pub fn from_diagnostic(diagnostic: &Finding, lease: &Regarding) -> Option<Self> {
+    pub(crate) fn from_diagnostic(diagnostic: &Finding, lease: &Regarding) -> Option<Self> {
         if diagnostic.reason.event() == EventRule::Never {
             return None;
         }

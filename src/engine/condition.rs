@@ -36,7 +36,7 @@ pub(crate) fn condition(
 
 /// Joins findings into the message of a condition.
 pub(crate) fn summarize<'a>(mut findings: impl Iterator<Item = &'a Finding>) -> String {
-    let mut messages: Vec<String> = findings.by_ref().take(MAX_SUMMARIZED).map(|finding| finding.summary()).collect();
+    let mut messages: Vec<String> = findings.by_ref().take(MAX_SUMMARIZED).map(Finding::summary).collect();
     let more = findings.count();
     if more > 0 {
         messages.push(format!("and {more} more"));

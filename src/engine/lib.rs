@@ -45,7 +45,7 @@ mod wire;
 pub use condition::RecordCondition;
 pub use engine::{Engine, Memory};
 pub use facts::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Facts, OwnReading};
-pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, RELEASE_ANNOTATION, SharedHolds};
+pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, SharedHolds};
 pub use inspect::{
     AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector,
     LevelRouting, NameRouting, PinOutlook, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus,
@@ -55,8 +55,7 @@ pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
 pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{
-    DEFAULT_TTL, EmptyLevels, INFRASTRUCTURE_TTL, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
-    ZoneOptions,
+    DEFAULT_TTL, EmptyLevels, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries, ZoneOptions,
 };
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};

@@ -18,7 +18,7 @@ use crate::{layer::DynamicRecords, traffic::TrafficOptions};
 pub use mcdns_model::endpoint::DEFAULT_TTL;
 
 /// The default TTL of SOA records, NS records and name-server addresses, in seconds.
-pub const INFRASTRUCTURE_TTL: Ttl = 3600;
+pub(crate) const INFRASTRUCTURE_TTL: Ttl = 3600;
 
 /// What an [`Engine`](crate::Engine) starts with. Only `options` and the dynamic records can change later.
 #[derive(Debug, Clone)]

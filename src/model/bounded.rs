@@ -7,7 +7,7 @@ use crate::{text::decode, units::ByteSize};
 /// Size limit of a file with a password or a secret key, in bytes.
 pub const SECRET_LIMIT: u64 = 64 << 10;
 /// Size limit of a PEM file, in bytes. A bundle of all public certificate authorities has about 250 KiB.
-pub const PEM_LIMIT: u64 = 4 << 20;
+pub(crate) const PEM_LIMIT: u64 = 4 << 20;
 
 /// Reads and [decodes](decode) at most `limit` bytes. Errors never quote the content.
 pub fn text(input: impl Read, limit: u64) -> io::Result<String> {

@@ -51,19 +51,6 @@ impl Entry {
     }
 }
 
-/// Reads one RRset as external-dns writes it (its CRD and its webhook have the same form). `is_apex` says whether a
-/// name is the apex of a zone.
-///
-/// # Errors
-///
-/// Why the RRset cannot be served, as text for people.
-pub fn foreign_rrset(
-    written: &ForeignRrset,
-    is_apex: impl Fn(&OwnerName) -> bool,
-) -> Result<(OwnerName, Rrset), String> {
-    written.parse(&Routing::default(), is_apex)
-}
-
 impl ForeignRrset {
     /// Like [`foreign_rrset`], for an entry with routing properties. An alias, which may be at the apex, is returned as
     /// a CNAME.

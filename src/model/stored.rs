@@ -404,7 +404,7 @@ pub fn order(key: &ObjectKey) -> impl Ord + use<> {
 }
 
 /// Returns the lines from which the checksum of a hold is computed. Every release must arrive at the same checksum.
-pub fn checksum_lines(keys: &BTreeSet<ObjectKey>) -> impl Iterator<Item = String> {
+pub(crate) fn checksum_lines(keys: &BTreeSet<ObjectKey>) -> impl Iterator<Item = String> {
     let mut keys: Vec<&ObjectKey> = keys.iter().collect();
     keys.sort_by_cached_key(|key| order(key));
     keys.into_iter().map(|key| {

@@ -37,6 +37,6 @@ pub use guard::{Guard, GuardOptions, World};
 
 pub use current::{Beside, CurrentName, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership};
 pub use desired::{Infrastructure, RoutedSet, WantedName};
-pub use render::{PlanReport, to_json, to_markdown, to_text};
+pub use render::{PlanReport, to_markdown, to_text};
 pub use takeover::{FlattenedCname, flattened_cnames};
 pub use urgency::{RateLimit, Urgency, active_targets, level, urgencies};

@@ -75,15 +75,6 @@ pub fn to_text(plans: &[Plan]) -> String {
     out
 }
 
-/// Plans as one JSON-ready value: `{"plans": […]}`; see [`Plan`] for the fields.
-pub fn to_json(plans: &[Plan]) -> impl Serialize + '_ {
-    #[derive(Serialize)]
-    struct Plans<'a> {
-        plans: &'a [Plan],
-    }
-    Plans { plans }
-}
-
 /// Plans as Markdown: a table for each zone, fit for a review.
 pub fn to_markdown(plans: &[Plan]) -> String {
     let mut out = String::new();

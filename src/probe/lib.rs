@@ -134,15 +134,9 @@ struct Findings {
 
 impl Prober {
     /// Reads the files of the settings and opens the listener. Nothing is sent before the first commit.
-    pub fn open(settings: &Settings) -> Result<(Self, ProbeSource), Error> {
-        Self::open_with_redirects(settings, &[])
-    }
-
-    /// Like [`Prober::open`], but probes of the first address of a pair connect to the second. Only for the demo.
-    pub fn open_with_redirects(
-        settings: &Settings,
-        redirects: &[(SocketAddr, SocketAddr)],
-    ) -> Result<(Self, ProbeSource), Error> {
+    ///
+    /// For the demo, probes of the first address of a pair in `redirects` connect to the second.
+    pub fn open(settings: &Settings, redirects: &[(SocketAddr, SocketAddr)]) -> Result<(Self, ProbeSource), Error> {
         let name = settings.probes.vantage_point.value.as_deref();
         let mut client = Client::new(settings.traffic_options().limits, name);
         client.redirects.extend(redirects.iter().copied());

@@ -312,7 +312,7 @@ impl Server {
     fn open(settings: &[(&str, &str)]) -> Result<Self, Error> {
         let all = [("ALLOW_LOOPBACK_TARGETS", "true")].iter().chain(settings);
         let variables = all.map(|(name, value)| (format!("MCDNS_{name}").into(), value.into()));
-        let (prober, source) = Prober::open(&Settings::resolve(None, variables, &Flags::default()).unwrap())?;
+        let (prober, source) = Prober::open(&Settings::resolve(None, variables, &Flags::default()).unwrap(), &[])?;
         Ok(Self { prober, source, results: BTreeMap::new(), findings: String::new() })
     }
 

@@ -132,7 +132,9 @@ impl<'a> Draft<'a> {
         };
         let mut wanted = wanted.unwrap_or_default();
         if zone.publisher.annotation_router().is_none() {
-            wanted.iter_mut().for_each(|name| name.annotations = None);
+            for name in &mut wanted {
+                name.annotations = None;
+            }
         }
         let may_delete = zone.options.policy == Policy::Sync && incomplete.is_none() && restrictions.is_none();
         desired.omitted_levels = keep_omitted(inputs, may_delete, &mut wanted);

@@ -6,7 +6,7 @@
 //! Among linked sites, a zone's *publishing lease* decides which site writes it.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, PoisonError, atomic::Ordering},
 };
 
@@ -23,8 +23,8 @@ use mcdns_plan::{CurrentHold, GuardOptions, ManagerId, Plan};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Cause, Destination, Lag, Leadership, Limitation, PublishError, PublishedCondition, PublishedZone, Publisher,
-    PublisherViews, RatedLimitation, Reviewed, Timing, WantedSource, ZoneHandle, ZoneReport,
+    Cause, Destination, Lag, Leadership, PublishError, PublishedCondition, PublishedZone, Publisher, PublisherViews,
+    RatedLimitation, Reviewed, Timing, WantedSource, ZoneHandle, ZoneReport,
     delegation::written_zones,
     lease::{LeaseStatus, SiteView},
     notices::NoticesByOwner,
@@ -240,12 +240,7 @@ impl Publishing {
 
     /// The policy features that the publishers cannot express at these names, which are grouped by apex. Empty unless
     /// this replica leads.
-    pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> BTreeSet<Limitation> {
-        self.rated_limitations(names).into_iter().map(|rated| rated.limitation).collect_btree()
-    }
-
-    /// Like [`Publishing::limitations`], with their severities.
-    pub fn rated_limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> SortedSet<RatedLimitation> {
+    pub fn limitations(&self, names: &BTreeMap<OwnerName, Vec<OwnerName>>) -> SortedSet<RatedLimitation> {
         let written = self.zones.iter().filter(|(_, _, handle)| handle.report.borrow().leading);
         written.filter_map(|(_, apex, handle)| Some(handle.limitations.rated_at(names.get(apex)?))).flatten().collect()
     }

@@ -195,7 +195,7 @@ impl PublishedZone {
     }
 
     /// When the next quarantined name or delayed deletion is due.
-    pub fn next_retry(&self) -> Option<Timestamp> {
+    pub(crate) fn next_retry(&self) -> Option<Timestamp> {
         let retry = self.quarantine.next_retry(|name| self.scheduler.queue().is_pending(name));
         retry.into_iter().chain(self.delayed.as_ref().and_then(DelayedDeletions::next)).min()
     }

@@ -73,7 +73,6 @@ pub struct TooLarge;
 /// Compares the desired report with the stored one, and plans the writes. It assumes that they succeed, so after a
 /// failed write the caller must call [`Planner::resume`] again.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Planner {
     name: String,
     sequence: u64,

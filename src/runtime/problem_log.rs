@@ -23,7 +23,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(30);
 /// Logs each finding as a warning, or at info level if that is its severity.
 pub fn log_findings(findings: &[Finding]) {
     for finding in findings {
-        log("new finding", finding.severity != Severity::Info, &finding.clone().into(), None);
+        log("new finding", finding.severity != Severity::Info, finding, None);
     }
 }
 
@@ -108,7 +108,7 @@ impl Subscriber for ProblemLog {
                 continue;
             }
             let finding = Finding { help: None, ..problem.diagnostic.clone() };
-            log("finding ended", false, &finding.into(), Some(problem));
+            log("finding ended", false, &finding, Some(problem));
         }
         let new: SortedSet<_> = commit.new_problems.iter().map(|one| &one.diagnostic).collect();
         // The code that loads the settings logs their findings.

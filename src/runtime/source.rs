@@ -134,7 +134,7 @@ pub struct SourceStatus {
 impl SourceStatus {
     /// A readable source with these findings.
     pub fn with_findings(findings: impl IntoIterator<Item = Finding>) -> Self {
-        Self { findings: findings.into_iter().map(Into::into).collect(), ..Self::default() }
+        Self { findings: findings.into_iter().collect(), ..Self::default() }
     }
 }
 

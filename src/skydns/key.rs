@@ -93,17 +93,6 @@ impl Prefix {
         self.path(name.as_wire()).map(|path| path.octets)
     }
 
-    /// Returns the deterministic key for a target of a name. CoreDNS looks for a CNAME only at the name's own key.
-    /// Other targets each get an additional leftmost label, which [`Service::targetstrip`] removes again.
-    pub fn target_key(&self, name: &OwnerName, target: &Target<'_>) -> Option<Vec<u8>> {
-        let mut key = self.key(name)?;
-        if !matches!(target.record_type, RecordType::CNAME | RecordType::PTR) {
-            key.push(b'/');
-            key.extend_from_slice(target.label().as_bytes());
-        }
-        Some(key)
-    }
-
     /// Returns the key range (first key and exclusive end) of a name's targets that were written by the mcdns
     /// installation with the ID `manager`.
     pub fn targets(&self, name: &OwnerName, manager: &str) -> Option<(Vec<u8>, Vec<u8>)> {
@@ -202,7 +191,7 @@ fn manager_label(manager: &str) -> String {
 
 /// The label that Federation v1 puts in front of a name for one of its targets: FNV-1a of the target, 32 bits, without
 /// leading zeros.
-pub fn federation_label(target: &str) -> String {
+pub(crate) fn federation_label(target: &str) -> String {
     format!("{:x}", fnv_32(target))
 }
 
@@ -294,7 +283,7 @@ mod tests {
         let prefix = Prefix::default();
         let of = |record_type, target, cluster| {
             let target = Target { record_type, target, cluster, manager: "prod" };
-            String::from_utf8(prefix.target_key(&name("www.example.org"), &target).expect("a key")).expect("text")
+            format!("/skydns/org/example/www/{}", target.label())
         };
         let one = of(RecordType::A, "192.0.2.1", "east");
         assert_eq!(one, of(RecordType::A, "192.0.2.1", "east"));
@@ -305,7 +294,6 @@ mod tests {
             of(RecordType::A, "192.0.2.1", ""),
         ];
         assert!(!others.contains(&one), "{one}");
-        assert_eq!(of(RecordType::CNAME, "a.example.org", "east"), "/skydns/org/example/www");
         for targetstrip in [0, 1] {
             let service = Service { host: "192.0.2.1".to_owned(), targetstrip, ..Service::default() };
             assert_eq!(prefix.owner(one.as_bytes(), &service), Ok(name("www.example.org")));

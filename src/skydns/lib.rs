@@ -39,7 +39,7 @@ mod tree;
 mod zone;
 
 pub use answer::text_rdata;
-pub use key::{KeyError, Prefix, Target, federation_label, is_target_label};
+pub use key::{KeyError, Prefix, Target, is_target_label};
 pub use reverse::{NetworkError, reverse_zones};
 pub use service::{Service, ValueError};
 pub use store::{Fault, Keys, Lease, Revision};

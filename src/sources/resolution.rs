@@ -31,15 +31,15 @@ use mcdns_model::{
 };
 
 /// Number of consecutive answers without an address before it is removed.
-pub const MISSES: u8 = 3;
+pub(crate) const MISSES: u8 = 3;
 /// Shortest time between two look-ups of a known name.
 pub const MIN_INTERVAL: Duration = Duration::from_secs(30);
 /// Longest time between two look-ups, whatever the TTL.
-pub const MAX_INTERVAL: Duration = Duration::from_hours(1);
+pub(crate) const MAX_INTERVAL: Duration = Duration::from_hours(1);
 /// First pause before a name without addresses is retried.
-pub const FIRST_BACK_OFF: Duration = Duration::from_secs(1);
+pub(crate) const FIRST_BACK_OFF: Duration = Duration::from_secs(1);
 /// Longest pause before a name without addresses is retried.
-pub const MAX_BACK_OFF: Duration = Duration::from_secs(30);
+pub(crate) const MAX_BACK_OFF: Duration = Duration::from_secs(30);
 
 /// A resolver's answer for one name and one family.
 #[derive(Debug, Clone, PartialEq, Eq)]

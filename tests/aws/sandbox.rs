@@ -129,7 +129,7 @@ impl Subject for Sandbox {
     }
 
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
-        mcdns_route53::publisher("aws", &[self.apex()], manager, &self.section).expect("`open` checked the settings")
+        mcdns_route53::open("aws", &[self.apex()], manager, &self.section).expect("`open` checked the settings")
     }
 
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {

@@ -99,7 +99,7 @@ async fn a_run_passes_beside_a_publisher_and_writes_only_what_it_announced() {
     // The shared suite has a manager of this name too.
     let (apex, manager) = (OwnerName::parse("example.com").expect("a name"), "east".parse().expect("a manager"));
     let wishes = |line| Wishes::of(&apex, &[line]).expect("records");
-    let publisher = mcdns_route53::publisher("aws", &[], &manager, &account.settings()).expect("a publisher");
+    let publisher = mcdns_route53::open("aws", &[], &manager, &account.settings()).expect("a publisher");
     let mut site = TestSite::new(publisher, manager, apex.clone(), "a", &["a", "b"]);
     assert!(site.run(1).await);
     assert_eq!(site.publish(&wishes("shop 60 A 203.0.113.2")).await.done, 1);

@@ -55,7 +55,7 @@ impl Subject for EtcdSubject {
 
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
         let section = self.section(&self.proxy.url());
-        mcdns_etcd::publisher("etcd", std::slice::from_ref(&self.apex), manager, &section).expect("settings")
+        mcdns_etcd::open("etcd", std::slice::from_ref(&self.apex), manager, &section).expect("settings")
     }
 
     /// Writes the keys in the format of external-dns.
@@ -81,7 +81,7 @@ impl Subject for EtcdSubject {
         Box::pin(async move {
             let section = self.section(&self.server.endpoint());
             let nobody: ManagerId = "nobody".parse().expect("a manager");
-            let reader = Etcd::new("reader", std::slice::from_ref(&self.apex), &nobody, &section).expect("settings");
+            let reader = Etcd::open("reader", std::slice::from_ref(&self.apex), &nobody, &section).expect("settings");
             let mut zone = reader.read(&self.apex).await.expect("a successful read");
             let current_name = zone.names.remove(owner);
             let mut sets: Vec<RecordSet> = current_name

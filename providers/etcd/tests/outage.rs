@@ -58,7 +58,7 @@ struct RunningZone {
 impl RunningZone {
     fn start(section: &Value, lines: &[&str]) -> Self {
         let (leading, leads) = watch::channel(true);
-        let publisher = Arc::new(Etcd::new("etcd", &[apex()], &manager(), section).expect("settings"));
+        let publisher = Arc::new(Etcd::open("etcd", &[apex()], &manager(), section).expect("settings"));
         let guard = GuardOptions { percent: 100, ..GuardOptions::default() };
         let zone = PublishedZone::new(publisher, manager(), apex(), PlanOptions::default(), guard, Arc::new(leads));
         let source = Arc::new(Source(Mutex::new(Wishes::of(&apex(), lines).expect("valid records"))));
@@ -233,7 +233,7 @@ async fn a_refused_request_is_repeated_with_a_replaced_certificate() {
     install(&(server.folder().join("server.pem"), server.folder().join("server.key")));
     let section =
         json!({"endpoints": [server.endpoint()], "caFile": files.ca, "certFile": certificate, "keyFile": key});
-    let etcd = Etcd::new("etcd", &[apex()], &manager(), &section).expect("settings");
+    let etcd = Etcd::open("etcd", &[apex()], &manager(), &section).expect("settings");
     etcd.read(&apex()).await.expect("a successful read");
     // etcd takes the user from the certificate's common name, which is `server` on the open connection.
     server.enable_auth("client", "unused", etcd_client::Permission::read_write("/skydns/").with_prefix()).await;
@@ -334,7 +334,7 @@ async fn the_lease_of_linked_sites_outlasts_the_keys_and_stops_a_running_unlinke
     let server = Server::start().await;
     let section = json!({"endpoints": [server.endpoint()], "lease": "1m"});
     let site = |servers: &[&str]| {
-        let publisher = Arc::new(Etcd::new("etcd", &[apex()], &manager(), &section).expect("settings"));
+        let publisher = Arc::new(Etcd::open("etcd", &[apex()], &manager(), &section).expect("settings"));
         TestSite::new(publisher, manager(), apex(), "a", servers)
     };
     let (mut unlinked, mut linked) = (site(&[]), site(&["a"]));
@@ -358,7 +358,7 @@ fn batch(change: Change) -> Batch {
 async fn a_lost_response_is_an_error_and_a_stale_change_has_no_effect() {
     let server = Server::start().await;
     let proxy = Proxy::grpc(server.address());
-    let etcd = Etcd::new("etcd", &[apex()], &manager(), &plain(&proxy.url())).expect("settings");
+    let etcd = Etcd::open("etcd", &[apex()], &manager(), &plain(&proxy.url())).expect("settings");
     etcd.read(&apex()).await.expect("a successful read");
     let group = |line: &str| stored_form(&etcd, &wish(&apex(), line).expect("a valid record")).expect("a group");
     let www = name("www.example.com");
@@ -413,7 +413,7 @@ async fn keys_outside_the_zone_or_in_a_child_zone_are_ignored() {
     client.put("/skydns/com/other", r#"{"host":"192.0.2.1","owner":"prod"}"#, None).await.expect("a put");
     client.put("/skydns/com/example/sub/x", r#"{"host":"192.0.2.1","owner":"prod"}"#, None).await.expect("a put");
     let zones = [apex(), name("sub.example.com")];
-    let etcd = Etcd::new("etcd", &zones, &manager(), &plain(&server.endpoint())).expect("settings");
+    let etcd = Etcd::open("etcd", &zones, &manager(), &plain(&server.endpoint())).expect("settings");
     assert!(etcd.read(&zones[0]).await.expect("a successful read").names.is_empty());
     assert_eq!(etcd.read(&zones[1]).await.expect("a successful read").names.len(), 1);
     client.delete("/skydns/", Some(DeleteOptions::new().with_prefix())).await.expect("a delete");

@@ -22,7 +22,7 @@ impl Subject for Route53Subject {
 
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
         let section = self.0.section(&json!({}));
-        mcdns_route53::publisher("aws", &[name(APEX)], manager, &section).expect("a publisher")
+        mcdns_route53::open("aws", &[name(APEX)], manager, &section).expect("a publisher")
     }
 
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {

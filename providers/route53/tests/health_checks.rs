@@ -164,7 +164,7 @@ async fn foreign_checks_and_checks_used_by_foreign_sets_are_kept() {
     let other = Federation::ingress(&["www.example.com"], "a r 52.0.0.7; b r 52.0.0.8");
     other.set_policy(Some(policy("check")));
     let manager = "staging".parse().expect("a manager");
-    let publisher = mcdns_route53::publisher("aws", &[], &manager, &fixture.section(&section("public")));
+    let publisher = mcdns_route53::open("aws", &[], &manager, &fixture.section(&section("public")));
     Writer::new(publisher.expect("a publisher"), name(APEX)).settle(&other).await;
     assert_eq!(checked(&fixture), "1 1 2 2 3 3 7 8");
 

@@ -53,7 +53,7 @@ async fn moto_accepts_creations_updates_and_deletions() {
         "requestsPerSecond": 100_000,
         "quotas": support::route53::unlimited_quotas(),
     });
-    let publisher = || mcdns_route53::publisher("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
+    let publisher = || mcdns_route53::open("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
     let mut writer = Writer::new(publisher(), name(APEX));
     assert_eq!(writer.publisher.zones().await, Ok(vec![name(APEX), name("example.net")]));
 
@@ -129,7 +129,7 @@ async fn moto_changes_between_plain_records_and_each_policy() {
         for (spec, checks) in change {
             federation.set_policy((!spec.is_empty()).then(|| policy(spec)));
             // Each policy is published by a new writer, which knows only what moto returns.
-            let publisher = mcdns_route53::publisher("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
+            let publisher = mcdns_route53::open("aws", &[name(APEX)], &manager(), &section).expect("a publisher");
             let mut writer = Writer::new(publisher, name(APEX));
             writer.settle(&federation).await;
             let listed = client.list_health_checks().send().await.expect("health checks").health_checks;

@@ -245,7 +245,7 @@ async fn an_unreachable_api_is_reported_as_unavailable() {
     let section = fixture.section(&json!({}));
     let _credentials = fixture.stop();
     let publisher =
-        mcdns_route53::publisher("aws", &[name(APEX)], &crate::fixture::manager(), &section).expect("a publisher");
+        mcdns_route53::open("aws", &[name(APEX)], &crate::fixture::manager(), &section).expect("a publisher");
     let error = Writer::new(publisher, name(APEX)).step(&Wishes::default(), Scope::Zone).await.error;
     assert!(matches!(&error, Some(PublishError::Unavailable { .. })), "{error:?}");
 }

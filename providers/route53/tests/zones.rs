@@ -174,7 +174,7 @@ async fn tags_are_requested_ten_at_a_time_and_only_for_candidate_zones() {
 async fn a_parent_keeps_the_records_of_a_child_in_the_same_hosted_zone() {
     let (fixture, apex, child) = (Fixture::new(), name(APEX), name("eu.example.com"));
     let zones = [apex.clone(), child.clone()];
-    let publisher = mcdns_route53::publisher("aws", &zones, &crate::fixture::manager(), &fixture.section(&json!({})));
+    let publisher = mcdns_route53::open("aws", &zones, &crate::fixture::manager(), &fixture.section(&json!({})));
     let publisher = publisher.expect("a publisher");
     let [mut above, mut below] = zones.map(|apex| Writer::of(publisher.clone(), apex, &[name(APEX), child.clone()]));
     // The parent wants a delegation, which would hide the child's names in the shared hosted zone.

@@ -33,7 +33,7 @@ impl Subject for WebhookSubject {
 
     fn publisher(&self, manager: &ManagerId) -> Arc<dyn Publisher> {
         let section = json!({"url": self.provider.url(), "timeout": 300});
-        mcdns_webhook::publisher("other", std::slice::from_ref(&self.apex), manager, &section).expect("a publisher")
+        mcdns_webhook::open("other", std::slice::from_ref(&self.apex), manager, &section).expect("a publisher")
     }
 
     fn put_foreign<'a>(&'a self, owner: &'a OwnerName, set: RecordSet) -> BoxFuture<'a, bool> {

@@ -21,7 +21,7 @@ fn apex() -> OwnerName {
 
 pub(crate) fn publisher(section: &Value) -> Arc<dyn Publisher> {
     let manager = "prod".parse().expect("a manager");
-    mcdns_webhook::publisher("other", &[apex()], &manager, section).expect("a publisher")
+    mcdns_webhook::open("other", &[apex()], &manager, section).expect("a publisher")
 }
 
 fn leads() -> Arc<dyn Leadership> {

@@ -27,7 +27,7 @@ fn apex() -> OwnerName {
 fn start(provider: &FakeProvider, flattens: bool) -> PublishedZone {
     let manager: ManagerId = "prod".parse().expect("an ID");
     let section = json!({"url": provider.url(), "flattenFallbacks": flattens});
-    let publisher = mcdns_webhook::publisher("other", &[apex()], &manager, &section).expect("a publisher");
+    let publisher = mcdns_webhook::open("other", &[apex()], &manager, &section).expect("a publisher");
     let leads = Arc::new(tokio::sync::watch::channel(true).1);
     PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), GuardOptions::default(), leads)
 }

@@ -19,7 +19,7 @@ fn apex() -> OwnerName {
 
 fn site(provider: &FakeProvider, name: &str, servers: &[&str]) -> TestSite {
     let manager: ManagerId = "prod".parse().expect("a manager");
-    let publisher = mcdns_webhook::publisher("other", &[apex()], &manager, &json!({"url": provider.url()}));
+    let publisher = mcdns_webhook::open("other", &[apex()], &manager, &json!({"url": provider.url()}));
     TestSite::new(publisher.expect("a publisher"), manager, apex(), name, servers)
 }
 

@@ -16,7 +16,7 @@ async fn publish(provider: &FakeProvider, types: &[&str], lines: &[&str]) -> Vec
     let (apex, manager): (OwnerName, ManagerId) =
         ("example.com".parse().expect("a name"), "prod".parse().expect("an ID"));
     let section = json!({"url": provider.url(), "types": types});
-    let publisher = mcdns_webhook::publisher("other", std::slice::from_ref(&apex), &manager, &section);
+    let publisher = mcdns_webhook::open("other", std::slice::from_ref(&apex), &manager, &section);
     let records = RoutedRecords::of(&apex, lines).expect("records");
     let (_leading, leads) = tokio::sync::watch::channel(true);
     let (options, guard) = (PlanOptions::default(), GuardOptions::default());

@@ -65,7 +65,7 @@ impl Tone {
             WorkloadState::Down => Self::Bad,
             WorkloadState::Reduced => Self::Warn,
             WorkloadState::Healthy => Self::Good,
-            _ => Self::Neutral,
+            WorkloadState::Unknown => Self::Neutral,
         }
     }
 

@@ -11,7 +11,6 @@ use ipnet::IpNet;
 use mcdns_model::{
     ClusterName,
     collections::CollectBTree as _,
-    geography::Country,
     traffic::{ClientRules, Location},
 };
 
@@ -97,11 +96,6 @@ impl ClientMap {
             self.merged_countries = geoip.countries.merged_for(policies);
         }
         self
-    }
-
-    /// Returns the country of a client.
-    pub fn country_of(&self, address: IpAddr) -> Option<Country> {
-        self.area_of(address)?.country()
     }
 
     /// Returns the country or continent of a client, according to the geolocation database.

@@ -9,8 +9,7 @@
 //!   Beyond its schema, only values are refused that never worked there: a TTL that no message can carry (RFC 2181
 //!   section 8), invalid names (RFC 1123 section 2.1).
 //! * A definition carries [`VERSION_ANNOTATION`]. Each change of a schema increments [`VERSION`] and only adds to the
-//!   schema, so an old and a new mcdns can run side by side on the newer definition. Before installing a definition,
-//!   ask [`may_replace`].
+//!   schema, so an old and a new mcdns can run side by side on the newer definition.
 //! * Only what Kubernetes 1.25 knows is used, so that one set of definitions fits every host. An older API server drops
 //!   the rules (they are behind a feature gate there) and keeps the limits.
 
@@ -300,18 +299,6 @@ const KINDS: &[Kind] = &[
 /// Every definition, complete, sorted by group and kind.
 pub fn crds() -> Vec<Value> {
     KINDS.iter().map(definition).collect()
-}
-
-/// Whether this program's CRD may replace `standing`, which is the CRD installed in the host.
-///
-/// The CRD of a newer mcdns is kept, because older programs work with it, for example after a rollback. A CRD without
-/// the version annotation is KubeFed's, which every version of mcdns extends.
-pub fn may_replace(standing: &Value) -> bool {
-    let version = &standing["metadata"]["annotations"][VERSION_ANNOTATION];
-    match version.as_str().map(str::parse::<u32>) {
-        None => true,
-        Some(version) => version.is_ok_and(|version| version <= VERSION),
-    }
 }
 
 fn definition(kind: &Kind) -> Value {

@@ -249,13 +249,3 @@ fn names_are_shared_with_nobody() {
         assert!(columns.iter().any(|column| column["name"] == "Age" && column["type"] == "date"));
     }
 }
-
-#[test]
-fn an_older_program_leaves_a_newer_definition_alone() {
-    let standing = |version: &str| json!({"metadata": {"annotations": {VERSION_ANNOTATION: version}}});
-    assert!(may_replace(&json!({"metadata": {"name": "domains.multiclusterdns.kubefed.io"}})));
-    assert!(may_replace(&standing(&VERSION.to_string())));
-    assert!(!may_replace(&standing(&(VERSION + 1).to_string())));
-    assert!(!may_replace(&standing("2.0-beta")), "what cannot be read is from a version that is not known here");
-    assert!(crds().iter().all(may_replace));
-}

@@ -337,7 +337,7 @@ fn without_file_completion(argument: Arg) -> Arg {
 }
 
 /// The name under which the program was invoked: `mcdns`, or `kubectl-mcdns` as a plugin.
-pub fn program_name() -> String {
+pub(crate) fn program_name() -> String {
     let path = std::env::args_os().next().map(PathBuf::from);
     let name = path.as_deref().and_then(Path::file_name).and_then(std::ffi::OsStr::to_str);
     name.filter(|name| *name == "kubectl-mcdns").unwrap_or("mcdns").to_owned()

@@ -71,7 +71,7 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
         {
             delegated = query(installed)?;
         }
-        findings.extend(delegated.into_iter());
+        findings.extend(delegated);
     }
     accept(&mut findings, settings);
     // Several directories share the settings, and with them their findings.
@@ -105,7 +105,7 @@ struct PathResult {
 
 impl PathResult {
     fn partial(findings: Vec<Finding>, zone: Option<ZoneSays>) -> Self {
-        Self { findings: findings.into_iter().map(Into::into).collect(), zone, covers_everything: false }
+        Self { findings: findings.into_iter().collect(), zone, covers_everything: false }
     }
 }
 

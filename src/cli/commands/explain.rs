@@ -99,12 +99,11 @@ pub(super) fn explain(
         }
         None => ask(&choice.local_first()?)?,
     };
-    match arguments.output.notation() {
-        Some(notation) => output.print_data(notation, &explained)?,
-        None => {
-            let views = explained.other_views.iter().chain([&explained]);
-            output.print(&views.map(|one| render(one, output)).collect::<Vec<_>>().join("\n"))?;
-        }
+    if let Some(notation) = arguments.output.notation() {
+        output.print_data(notation, &explained)?;
+    } else {
+        let views = explained.other_views.iter().chain([&explained]);
+        output.print(&views.map(|one| render(one, output)).collect::<Vec<_>>().join("\n"))?;
     }
     Ok(Outcome::Fine)
 }

@@ -40,7 +40,7 @@ impl Federation {
     pub(super) fn new(engine: Engine, mut diagnostics: Vec<Finding>, ignored: BTreeMap<String, u64>) -> Self {
         diagnostics.stable_sort();
         diagnostics.dedup();
-        let findings = diagnostics.iter().map(|diagnostic| diagnostic.clone()).collect();
+        let findings = diagnostics.iter().cloned().collect();
         Self { engine, sites: Sites::default(), findings, diagnostics, ignored }
     }
 }

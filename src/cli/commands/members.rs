@@ -72,7 +72,7 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
         };
         let access = access(arguments, sources, events);
         let mut say = step_reporter(&progress, output);
-        let joined = join::join_with_outcome(&Clients { host, member }, &request, options, &access, &mut say).await?;
+        let joined = join::join(&Clients { host, member }, &request, options, &access, &mut say).await?;
         anyhow::Ok((joined, access.sources))
     });
     progress.finish_and_clear();
@@ -153,10 +153,8 @@ async fn sources_in_host(host: &kube::Client, request: &JoinRequest) -> Result<V
 /// Returns the rights of the sources, and the credential that the flags ask for.
 fn access(arguments: &Join, sources: Vec<String>, events: bool) -> Access {
     let sources: BTreeSet<String> = sources.into_iter().filter(|source| source != "none").collect_btree();
-    let mut access = Access::default();
-    access.sources = sources.into_iter().collect();
-    access.events = events;
-    access.check.clone_from(&arguments.check);
+    let sources = sources.into_iter().collect();
+    let mut access = Access { sources, events, check: arguments.check.clone(), ..Access::default() };
     let rights = Rights::of(&access.sources);
     // The host may be linked later, and linked sites recognise a cluster by its identity.
     access.resources = rights.member;
@@ -194,7 +192,7 @@ fn summary(credential: &Credential, expires: &str) -> String {
             );
         }
         Credential::NonExpiringToken => "the token does not expire".to_owned(),
-        _ => format!("token valid until {expires}; mcdns renews it"),
+        Credential::ExpiringToken => format!("token valid until {expires}; mcdns renews it"),
     };
     format!("API server reachable, required permissions verified ({token})")
 }

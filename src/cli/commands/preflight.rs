@@ -44,7 +44,7 @@ pub(super) fn check(settings: &Settings) -> Preflight {
     findings.extend(Prober::check_files(settings).err().map(|error| error_finding(&error.into())));
     findings.extend(skydns(settings).err().map(|error| error_finding(&error).field("sources.skydns")));
 
-    let mut findings: Vec<Finding> = findings.into_iter().map(Into::into).collect();
+    let mut findings: Vec<Finding> = findings.into_iter().collect();
     let geoip =
         settings.clients.geoip_database.value.as_deref().map(read_geoip).transpose().unwrap_or_else(|finding| {
             findings.push(*finding);
@@ -54,7 +54,7 @@ pub(super) fn check(settings: &Settings) -> Preflight {
     if let (Some(file), None) = (&settings.hosts.value, &settings.directory.value) {
         match HostsFile::new(file).load().with_context(|| format!("the hosts file {} cannot be read", file.display())) {
             Ok(batch) => findings.extend(batch.findings),
-            Err(error) => findings.push(settings.hosts.origin.place(error_finding(&error)).into()),
+            Err(error) => findings.push(settings.hosts.origin.place(error_finding(&error))),
         }
     }
     Preflight { findings, geoip }

@@ -130,13 +130,11 @@ fn publisher(
 
 /// Returns the JSON Schema of the settings, with the keys of each provider.
 pub(super) fn settings_schema() -> serde_json::Value {
-    let route53 = mcdns_route53::settings_help();
-    let webhook = mcdns_webhook::settings_help();
     let keys = |provider| match provider {
         Provider::Etcd => Some(&mcdns_etcd::SETTINGS_HELP[..]),
-        Provider::Route53 => Some(&route53[..]),
+        Provider::Route53 => Some(&mcdns_route53::SETTINGS_HELP[..]),
         Provider::Rfc2136 => Some(&mcdns_rfc2136::SETTINGS_HELP[..]),
-        Provider::Webhook => Some(&webhook[..]),
+        Provider::Webhook => Some(&mcdns_webhook::SETTINGS_HELP[..]),
         Provider::Memory => None,
     };
     let sections = Provider::ALL.iter().filter_map(|provider| Some((provider.as_str(), keys(*provider)?)));

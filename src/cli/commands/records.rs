@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use mcdns_admin::select_view;
 use mcdns_answer::master;
-use mcdns_control::desired::host_objects_in;
+use mcdns_control::desired::host_objects;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::ServedView;
 use mcdns_model::collections::StableSort as _;
@@ -24,7 +24,7 @@ pub(super) fn print(arguments: &Records, settings: &Settings, output: Output) ->
     let view = arguments.view.as_deref();
     let view = if arguments.output == RecordsOutput::Zone { view } else { view.or(settings.dns_endpoint_view()) };
     let engine = select_view(&loaded.engine, view, None)?;
-    let objects = || host_objects_in(&loaded.engine, view, &settings.dns_endpoint_groups.value);
+    let objects = || host_objects(&loaded.engine, view, &settings.dns_endpoint_groups.value);
     let text = match arguments.output {
         RecordsOutput::Zone => zones(&engine, &arguments.zone)?,
         RecordsOutput::Json => Notation::Json.format(&objects())?,

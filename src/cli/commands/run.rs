@@ -232,7 +232,7 @@ pub(super) fn add_prober(
     settings: &Settings,
     redirects: &[(SocketAddr, SocketAddr)],
 ) -> Result<()> {
-    let (prober, results) = Prober::open_with_redirects(settings, redirects)?;
+    let (prober, results) = Prober::open(settings, redirects)?;
     builder.components.setup.renews_state = true;
     builder.components.subscribers.push(Box::new(prober));
     builder.components.sources.push(Box::new(results.clone()));

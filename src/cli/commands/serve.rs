@@ -33,7 +33,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
     }
     let zones: Vec<String> = files.apexes().map(ToString::to_string).collect();
     if zones.is_empty() {
-        output.findings(&files.diagnostics().into_iter().map(Into::into).collect::<Vec<_>>());
+        output.findings(&files.diagnostics().into_iter().collect::<Vec<_>>());
         bail!("no file contains a zone that can be served");
     }
     builder.admin.has_federation = false;

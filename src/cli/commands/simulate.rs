@@ -97,7 +97,7 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             _ if let Some(lost) = &one.lost_type => {
                 output.paint(Paint::Bad, &format!("no healthy {} target", OneLine(lost)))
             }
-            _ => output.paint(Paint::Bad, "no healthy target"),
+            SimulatedOutcome::NoHealthyTarget => output.paint(Paint::Bad, "no healthy target"),
         };
         let ttl = one.ttl.map_or_else(|| "-".to_owned(), |ttl| ttl.to_string());
         let timing = OneLine(&one.timing()).to_string();

@@ -38,13 +38,13 @@ pub(super) fn version(arguments: &args::Version, settings: &Settings, output: Ou
     };
     let client = Build { version: env!("CARGO_PKG_VERSION").to_owned(), commit: env!("SOURCE_COMMIT").to_owned() };
     let versions = Versions { client, server };
-    output.print(&match arguments.output.notation() {
-        Some(notation) => notation.format(&versions)?,
-        None => {
-            let server = versions.server.map(|server| server.line("server"));
-            versions.client.line("client") + &server.unwrap_or_default()
-        }
-    })?;
+    let text = if let Some(notation) = arguments.output.notation() {
+        notation.format(&versions)?
+    } else {
+        let server = versions.server.map(|server| server.line("server"));
+        versions.client.line("client") + &server.unwrap_or_default()
+    };
+    output.print(&text)?;
     Ok(Outcome::Fine)
 }
 

@@ -64,7 +64,7 @@ pub fn start(format: LineFormat, level: &str, colours: bool, traces: Option<&Tra
 /// # Errors
 ///
 /// The filter is invalid; the level is then unchanged.
-pub fn set_level(level: &str) -> Result<(), String> {
+pub(crate) fn set_level(level: &str) -> Result<(), String> {
     let filter = filter(level)?;
     match LEVEL.get() {
         Some(handle) => handle.reload(filter).map_err(|error| error.to_string()),

@@ -123,6 +123,6 @@ publish: {manager: m, to: [{name: aws, zones: [a.test], route53: {}}]}";
     let apex = OwnerName::parse("a.test").expect("a name");
     assert_eq!(command.route53_zones, [(apex.clone(), None)]);
     assert_eq!(command.geolocated_zones, [apex].into());
-    assert_eq!(command.member_selector.requirements[0].key.to_string(), "team");
+    assert_eq!(command.member_selector.requirements[0].key.clone(), "team");
     assert_eq!(format!("{command:?}"), format!("{server:?}"));
 }

@@ -87,7 +87,7 @@ impl Credential {
 
 impl Access {
     /// Whether the member has IAM authentication, and so no `ServiceAccount`.
-    pub fn is_iam(&self) -> bool {
+    pub(crate) fn is_iam(&self) -> bool {
         matches!(self.credential, Some(Credential::Iam { .. }))
     }
 

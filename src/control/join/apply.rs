@@ -32,36 +32,9 @@ const CHECK_MANAGER: &str = "mcdns-check";
 ///
 /// # Errors
 ///
-/// An object cannot be read or created. A member that does not accept its new token in time is not an error: it has
-/// joined, and [`Joined`] says so.
+/// An object cannot be read or created, or the member does not issue a token or delete its `ServiceAccount` in time. A
+/// member that does not accept its new token in time is not an error: it has joined, and [`Joined`] says so.
 pub async fn join(
-    clients: &Clients,
-    request: &JoinRequest,
-    options: JoinOptions,
-    progress: &mut dyn FnMut(String),
-) -> Result<Joined, ControlError> {
-    let (joined, _) = join_with_access(clients, request, options, &Access::default(), progress).await?;
-    Ok(joined)
-}
-
-/// As [`join`], with a choice of rights and credential. Also returns the kind of credential that the member has now.
-///
-/// # Errors
-///
-/// As [`join`]; or the member does not issue a token, or does not delete its `ServiceAccount`, in time.
-pub async fn join_with_access(
-    clients: &Clients,
-    request: &JoinRequest,
-    options: JoinOptions,
-    access: &Access,
-    progress: &mut dyn FnMut(String),
-) -> Result<(Joined, Credential), ControlError> {
-    let outcome = join_with_outcome(clients, request, options, access, progress).await?;
-    Ok((outcome.joined, outcome.credential))
-}
-
-/// As [`join_with_access`], with the whole outcome.
-pub async fn join_with_outcome(
     clients: &Clients,
     request: &JoinRequest,
     options: JoinOptions,

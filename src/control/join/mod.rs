@@ -40,15 +40,15 @@ use thiserror::Error;
 
 pub use access::{Access, Credential, IAM_GROUP};
 pub(crate) use apply::api;
-pub use apply::{join, join_with_access};
-pub use apply::{join_with_outcome, require_crd};
+pub use apply::{join, require_crd};
 pub use contexts::contexts_of_member;
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
 pub use installed::settings_maps;
 pub use installed::{granted_sources, installed_options};
+pub(crate) use names::service_account_name;
 use names::token_secret_name;
-pub use names::{MemberName, NameError, object_name, service_account_name};
+pub use names::{MemberName, NameError, object_name};
 pub use objects::{Place, Planned, host_objects, member_objects};
 pub(crate) use token::{of_secret as token_of_secret, request_token};
 

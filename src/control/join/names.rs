@@ -53,7 +53,7 @@ impl FromStr for MemberName {
 }
 
 /// Name of the `ServiceAccount` in the member, as kubefedctl has it (`CLUSTER-HOST`), made valid.
-pub fn service_account_name(member: &MemberName, host: &str) -> String {
+pub(crate) fn service_account_name(member: &MemberName, host: &str) -> String {
     sanitize(&format!("{member}-{host}"), MAX_NAME)
 }
 

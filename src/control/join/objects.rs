@@ -35,13 +35,13 @@ pub const HEALTH_PATHS: &[&str] = &["/readyz", "/healthz"];
 pub use mcdns_api::token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION};
 
 /// Annotation of created objects: the name of the member that they were created for.
-pub const MEMBER_ANNOTATION: &str = "mcdns.io/member";
+pub(crate) const MEMBER_ANNOTATION: &str = "mcdns.io/member";
 /// Annotation of the objects in the member: the cluster ID ([`identity`]) of the host that uses them. Object names
 /// cannot show this, because two hosts may have the same context name and the same name for a member.
 pub(super) const HOST_ANNOTATION: &str = "mcdns.io/host";
 /// Annotation of the KubeFedCluster: the server URL at the time of the join. It identifies the cluster after
 /// `spec.apiEndpoint` has been changed to an address that mcdns can reach.
-pub const JOINED_SERVER_ANNOTATION: &str = "mcdns.io/joined-server";
+pub(crate) const JOINED_SERVER_ANNOTATION: &str = "mcdns.io/joined-server";
 
 /// The connection fields in a KubeFedCluster's `spec`.
 pub(super) const CONNECTION_FIELDS: &[&str] = &["apiEndpoint", "caBundle", "disabledTLSValidations", "proxyURL"];

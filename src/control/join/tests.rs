@@ -87,7 +87,7 @@ fn request() -> JoinRequest {
 async fn join_with(host: &ApiServer, member: &ApiServer, existing: Existing) -> Result<Joined, ControlError> {
     let clients = Clients { host: host.client(), member: member.client() };
     let options = JoinOptions { existing, timeout: Duration::ZERO };
-    join(&clients, &request(), options, &mut |_| {}).await
+    Ok(join(&clients, &request(), options, &Access::default(), &mut |_| {}).await?.joined)
 }
 
 async fn unjoin_with(
@@ -212,7 +212,7 @@ async fn a_rejoin_follows_a_rotated_ca_although_the_endpoint_was_edited() {
         let mut request = request();
         request.endpoint.authority = Some(authority.to_owned());
         let options = JoinOptions { existing: Existing::Repeat, timeout: Duration::ZERO };
-        join(&clients, &request, options, &mut |_| {}).await.expect("it joins");
+        join(&clients, &request, options, &Access::default(), &mut |_| {}).await.expect("it joins");
         request.endpoint.ca_bundle()
     };
     let old = join_with_ca("old").await;
@@ -251,7 +251,7 @@ async fn a_refusal_by_a_gateway_is_told_from_an_outage() {
                 tokio::time::pause();
             }
         };
-        let outcome = join_with_outcome(&clients, &request, options, &Access::default(), &mut skip_waiting).await;
+        let outcome = join(&clients, &request, options, &Access::default(), &mut skip_waiting).await;
         assert_eq!(outcome.unwrap().is_token_refused, is_refused, "{status}");
         tokio::time::resume();
     }
@@ -266,7 +266,7 @@ async fn only_a_join_with_a_check_changes_the_check() {
     let check = || host.get(CLUSTER).expect("a member")["metadata"]["annotations"]["mcdns.io/check"].clone();
     for url in ["http://127.0.0.1:1/first", "http://127.0.0.1:1/second"] {
         let access = Access { check: Some(url.to_owned()), ..Access::default() };
-        join_with_access(&clients, &request(), options, &access, &mut |_| {}).await.expect("it joins");
+        join(&clients, &request(), options, &access, &mut |_| {}).await.expect("it joins");
         assert_eq!(check(), url);
         join_with(&host, &member, Existing::Repeat).await.expect("it joins again");
         join_with(&host, &member, Existing::TakeOver).await.expect("it takes over");
@@ -320,7 +320,7 @@ async fn a_rejoin_keeps_object_names_whatever_the_host_context_is_called() {
     let options = JoinOptions { existing: Existing::Repeat, timeout: Duration::ZERO };
     for (name, secret_name) in [("alice@host", Some("mine".to_owned())), ("bob@host", None)] {
         let request = JoinRequest { host: name.to_owned(), secret_name, ..request() };
-        join(&clients, &request, options, &mut |_| {}).await.expect(name);
+        join(&clients, &request, options, &Access::default(), &mut |_| {}).await.expect(name);
         let account = "c1-alice-host";
         assert!(take_writes(&member).contains(&format!("PATCH serviceaccounts/{account}")), "{name}");
         assert_eq!(take_writes(&host), ["PATCH secrets/mine", "PATCH kubefedclusters/c1"], "{name}");

@@ -49,7 +49,7 @@ use crate::host::Host;
 
 /// The maximum lease duration. Followers never wait longer, so that a mistaken value of an hour does not stop writes
 /// for an hour. A leader therefore must not rely on a longer duration.
-pub const LONGEST_DURATION: Duration = mcdns_config::LONGEST_LEASE;
+pub(crate) const LONGEST_DURATION: Duration = mcdns_config::LONGEST_LEASE;
 
 /// How long releasing the lease may take. After that the process goes on, and the others wait until the lease expires.
 const RELEASE_LIMIT: Duration = Duration::from_secs(3);

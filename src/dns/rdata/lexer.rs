@@ -96,7 +96,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// A lexer for the data of a single record.
-    pub fn of_data(text: &'a str, record_type: RecordType) -> Self {
+    pub(crate) fn of_data(text: &'a str, record_type: RecordType) -> Self {
         Self { has_parameters: Some(is_of_services(record_type)), ..Self::new(text) }
     }
 

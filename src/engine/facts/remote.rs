@@ -75,7 +75,7 @@ impl Facts {
     }
 
     /// Whether an inventory of this site lists a cluster.
-    pub fn is_own_cluster(&self, name: &ClusterName) -> bool {
+    pub(crate) fn is_own_cluster(&self, name: &ClusterName) -> bool {
         self.model.cluster_entry(&self.options.system_namespace, name).is_some()
     }
 

@@ -62,7 +62,7 @@ pub use self::{replicas::SharedHolds, report::HoldSummary, rule::DeletionGuard};
 use crate::{facts::Facts, store::DomainVersion};
 
 /// Annotation that releases a hold.
-pub const RELEASE_ANNOTATION: &str = "mcdns.io/release";
+pub(crate) const RELEASE_ANNOTATION: &str = "mcdns.io/release";
 
 /// One kind in one cluster. The DNSEndpoints of all API groups count as one kind, [`ENDPOINTS`].
 type ObjectGroup = (Scope, ResourceKind);

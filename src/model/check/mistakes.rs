@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use mcdns_dns::{OwnerName, RecordType};
 
-use super::{Finding, FindingCode, Reason, Severity, shorten};
+use super::{Finding, Reason, Severity, shorten};
 
 /// What is wrong with a value, and its likely correction.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,14 +21,9 @@ impl Mistake {
         Self { message: message.into(), help: Some(help.into()) }
     }
 
-    /// Returns it as a diagnostic.
-    pub fn diagnostic(self, reason: Reason, severity: Severity) -> Finding {
-        Finding { reason, ..self.finding(reason.code(), severity).into() }
-    }
-
     /// Returns it as a finding.
-    pub fn finding(self, code: FindingCode, severity: Severity) -> Finding {
-        Finding { severity, help: self.help, ..Finding::new(code, self.message) }
+    pub fn finding(self, reason: impl Into<Reason>, severity: Severity) -> Finding {
+        Finding { severity, help: self.help, ..Finding::new(reason, self.message) }
     }
 }
 
@@ -39,7 +34,7 @@ impl From<String> for Mistake {
 }
 
 /// Removes what people paste along with a host name or an address: space, quotes, a URL scheme, a port or a path.
-pub fn bare_host(text: &str) -> &str {
+pub(crate) fn bare_host(text: &str) -> &str {
     let text = text.trim().trim_matches(['"', '\'']);
     let text = text.split_once("://").map_or(text, |(_, rest)| rest.split('/').next().unwrap_or(rest));
     let host = match text.rsplit_once(':') {
@@ -59,7 +54,7 @@ pub fn host_correction(text: &str) -> Option<String> {
 }
 
 /// Checks a domain name that need not be a host name.
-pub fn in_name(text: &str) -> Option<Mistake> {
+pub(crate) fn in_name(text: &str) -> Option<Mistake> {
     let shown = shorten(text);
     let plain = text.strip_prefix("*.").unwrap_or(text);
     if plain.contains('*') {
@@ -89,7 +84,7 @@ pub fn repeated_zone(name: &OwnerName, apex: &OwnerName) -> Option<Mistake> {
 }
 
 /// Says which record type or notation fits a target that its own type rejects.
-pub fn target_correction(target: &str) -> Option<String> {
+pub(crate) fn target_correction(target: &str) -> Option<String> {
     let type_of = |address: IpAddr| if address.is_ipv4() { RecordType::A } else { RecordType::AAAA };
     let bare = bare_host(target).trim_end_matches('.');
     let bare = bare.split_once('/').map_or(bare, |(address, _)| address);
@@ -105,7 +100,7 @@ pub fn target_correction(target: &str) -> Option<String> {
 }
 
 /// True for a name such as `192.0.2.1`: no top-level domain is a number (RFC 3696 section 2).
-pub fn ends_in_number(name: &OwnerName) -> bool {
+pub(crate) fn ends_in_number(name: &OwnerName) -> bool {
     name.labels().last().is_some_and(|label| label.iter().all(u8::is_ascii_digit))
 }
 

@@ -16,7 +16,7 @@ pub const CLUSTER_NAME_LABEL: &str = "mcdns.io/cluster-name";
 /// The label that asks for the names of a Service or an Ingress.
 pub const PUBLISH_LABEL: &str = "mcdns.io/publish";
 /// The label that names the inventory of a cluster that has no KubeFedCluster: `karmada`, `argocd` or `flomesh`.
-pub const INVENTORY_LABEL: &str = "mcdns.io/inventory";
+pub(crate) const INVENTORY_LABEL: &str = "mcdns.io/inventory";
 
 /// The settings of discovery. By default, nothing is discovered.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

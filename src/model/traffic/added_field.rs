@@ -39,7 +39,7 @@ impl AddedField {
     }
 
     /// Whether plain records cannot follow it.
-    pub fn varies_by_query(self) -> bool {
+    pub(crate) fn varies_by_query(self) -> bool {
         self.declaration().2
     }
 

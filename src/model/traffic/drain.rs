@@ -279,7 +279,7 @@ impl DrainStatus {
     }
 
     /// Returns when `Drained` is due, once that is known.
-    pub fn drained_at(&self) -> Option<Timestamp> {
+    pub(crate) fn drained_at(&self) -> Option<Timestamp> {
         Some(self.ttl_expiry?.max(self.answer_expiry?))
     }
 

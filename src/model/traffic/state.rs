@@ -149,7 +149,7 @@ impl PoolState {
     }
 
     /// Returns the state for a step of the decision. For [`Removal::Ineligible`], the pool's own state has the reason.
-    pub fn of_step(removal: &Removal) -> Option<Self> {
+    pub(crate) fn of_step(removal: &Removal) -> Option<Self> {
         Some(match removal {
             Removal::Ineligible(_) => return None,
             Removal::Expired => Self::Expired,

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use mcdns_dns::{OwnerName, RecordType, parse_rdata_text};
 use mcdns_model::collections::SortedMap;
 use mcdns_plan::{
-    Change, CurrentName, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, PlanOptions, Policy,
-    RecordSet, SkipReason, plan, plan_with_omissions, to_json, to_markdown, to_text,
+    Change, CurrentName, CurrentZone, Desired, Group, HeldWhy, Omission, Ownership, Plan, PlanOptions, PlanReport,
+    Policy, RecordSet, SkipReason, plan, plan_with_omissions, to_markdown, to_text,
 };
 use rstest::rstest;
 
@@ -255,7 +255,10 @@ fn a_plan_prints_as_text_as_markdown_and_as_json() {
     let plans = [planned(existing, "foo A@60 5.5.5.5 5.5.5.6; new A 1.1.1.1; theirs A 1.1.1.1", Policy::Sync, false)];
     insta::assert_snapshot!("plan_text", to_text(&plans));
     insta::assert_snapshot!("plan_markdown", to_markdown(&plans));
-    insta::assert_snapshot!("plan_json", serde_json::to_string_pretty(&to_json(&plans)).expect("JSON"));
+    insta::assert_snapshot!(
+        "plan_json",
+        serde_json::to_string_pretty(&PlanReport { plans: &plans, failed: &[], findings: &[] }).expect("JSON")
+    );
 }
 
 #[rstest]

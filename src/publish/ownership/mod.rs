@@ -29,4 +29,4 @@ pub use encryption::{Seal, SealError};
 pub use naming::{KNOWN_TYPES, Naming, NamingError, ownable_types};
 pub use registry::{MarkPlaces, MarkStep, TxtRegistry};
 pub use settings::OwnershipSettings;
-pub use text::{labels_text, parse_labels};
+pub(crate) use text::parse_labels;

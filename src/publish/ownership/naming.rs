@@ -58,7 +58,7 @@ impl Naming {
     }
 
     /// The default format, which adds a leading label and works for every name: `_owner-a.www.example.com`.
-    pub fn own_label() -> Self {
+    pub(crate) fn own_label() -> Self {
         Self { prefix: format!("_owner-{TEMPLATE}."), suffix: String::new(), wildcard: Some("_wildcard".to_owned()) }
     }
 
@@ -72,7 +72,7 @@ impl Naming {
     }
 
     /// The name of the ownership record before external-dns 0.12, which is the same for all types.
-    pub fn encode_old(&self, name: &str) -> String {
+    pub(crate) fn encode_old(&self, name: &str) -> String {
         let (first, rest) = self.split(name);
         joined(&without_template(&self.prefix), &first, &without_template(&self.suffix), rest)
     }

@@ -132,7 +132,7 @@ impl TxtRegistry {
 
     /// Reads ownership records encrypted with this key; with `write`, writes encrypted ones.
     #[must_use]
-    pub fn sealed(self, seal: Seal, write: bool) -> Self {
+    pub(crate) fn sealed(self, seal: Seal, write: bool) -> Self {
         Self { seal: Some(seal), write_encrypted: write, ..self }
     }
 

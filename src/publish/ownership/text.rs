@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 const HERITAGE: &str = "external-dns";
 
 /// The text for these labels, sorted by key, without quotes.
-pub fn labels_text(labels: &BTreeMap<String, String>) -> String {
+pub(crate) fn labels_text(labels: &BTreeMap<String, String>) -> String {
     let labels = labels.iter().map(|(key, value)| format!(",{HERITAGE}/{key}={value}"));
     std::iter::once(format!("heritage={HERITAGE}")).chain(labels).collect()
 }
 
 /// The labels of a text, with or without quotes; `None` if it is not an ownership record.
-pub fn parse_labels(text: &str) -> Option<BTreeMap<String, String>> {
+pub(crate) fn parse_labels(text: &str) -> Option<BTreeMap<String, String>> {
     let mut labels = BTreeMap::new();
     let mut has_heritage = false;
     for token in text.trim_matches('"').split(',') {

@@ -51,13 +51,13 @@ impl PublishedZone {
 
     /// Starts to list the zone for [`PublishedZone::compare`]. Single names can be published meanwhile. If listings
     /// overlap, only the one that started last may be used.
-    pub fn begin_reading(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
+    pub(crate) fn begin_reading(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
         self.cache.begin_reading();
         self.list_zone()
     }
 
     /// Like [`PublishedZone::begin_reading`], for a preview.
-    pub fn begin_preview(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
+    pub(crate) fn begin_preview(&mut self) -> impl Future<Output = Result<CurrentZone, PublishError>> + Send + 'static {
         self.cache.begin_preview();
         self.list_zone()
     }

@@ -21,6 +21,7 @@ use crate::{
 
 /// What a [`State`] starts from.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Setup {
     /// What the engine starts with.
     pub engine: mcdns_engine::Setup,

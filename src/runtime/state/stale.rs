@@ -16,7 +16,7 @@ impl State {
         let unread = self.unread_data();
         let diverged = self.diverged_zones(now);
         let all = unread.iter().chain(self.sources.stale()).chain(&diverged);
-        all.map(|diagnostic| diagnostic.headline()).collect()
+        all.map(Finding::headline).collect()
     }
 
     /// Reports the unread data because of which the server answers SERVFAIL instead of NXDOMAIN for unknown names.

@@ -239,14 +239,8 @@ impl Cells {
         }
     }
 
-    /// Counts a query without checking whether it belongs to a sample.
-    #[inline]
-    pub fn count_query(&self) {
-        increment(&self.queries);
-    }
-
     /// Counts an answer without knowing its query.
-    pub fn count_answer(&self, answer: &Answer<'_>) {
+    pub(crate) fn count_answer(&self, answer: &Answer<'_>) {
         match answer {
             Answer::Message(reply) => self.count_reply(reply),
             Answer::Silence => _ = increment(&self.dropped),
@@ -275,17 +269,17 @@ impl Cells {
     }
 
     /// Counts an answer that could not be sent.
-    pub fn count_unsent(&self) {
+    pub(crate) fn count_unsent(&self) {
         increment(&self.unsent);
     }
 
     /// Counts a query that was lost to a panic.
-    pub fn count_panic(&self) {
+    pub(crate) fn count_panic(&self) {
         increment(&self.panics);
     }
 
     /// Counts a connection that was accepted (`taken`), or closed because there were too many.
-    pub fn count_connection(&self, taken: bool) {
+    pub(crate) fn count_connection(&self, taken: bool) {
         increment(if taken { &self.connections } else { &self.connections_refused });
     }
 

@@ -157,7 +157,7 @@ impl Responder {
 
     /// Sets whether zone transfers are allowed over the connection that the next requests come from; if not, they are
     /// refused (RFC 9103 section 7.1).
-    pub fn permit_transfers(&mut self, permitted: bool) {
+    pub(crate) fn permit_transfers(&mut self, permitted: bool) {
         self.transfers_permitted = permitted;
     }
 

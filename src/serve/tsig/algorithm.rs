@@ -63,7 +63,7 @@ impl Algorithm {
     }
 
     /// Length of a full MAC, in octets.
-    pub fn mac_length(self) -> usize {
+    pub(crate) fn mac_length(self) -> usize {
         match self {
             Self::HmacSha256_128 => 16,
             Self::HmacSha1 => 20,
@@ -76,7 +76,7 @@ impl Algorithm {
     }
 
     /// Allowed lengths of a MAC in a message; any other is a FORMERR (section 5.2.2.1).
-    pub fn mac_lengths(self) -> RangeInclusive<usize> {
+    pub(crate) fn mac_lengths(self) -> RangeInclusive<usize> {
         (self.untruncated().mac_length() / 2).max(MIN_MAC_LENGTH)..=self.mac_length()
     }
 

@@ -274,7 +274,10 @@ impl SharedConfig {
     }
 
     /// Returns the name, the site, the UID and the version of every copy of every Drain.
-    pub fn drain_copies<'a>(&'a self, own: &'a SiteName) -> impl Iterator<Item = (Arc<str>, SiteName, Arc<str>, i64)> {
+    pub(crate) fn drain_copies<'a>(
+        &'a self,
+        own: &'a SiteName,
+    ) -> impl Iterator<Item = (Arc<str>, SiteName, Arc<str>, i64)> {
         let objects = self.objects.range(ObjectKey::host(ResourceKind::Drain, "", "")..);
         objects.take_while(|(key, _)| key.kind == ResourceKind::Drain).flat_map(move |(key, shared)| {
             let others = shared.reported.iter().filter(move |(site, _)| *site != own);

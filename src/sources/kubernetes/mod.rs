@@ -249,13 +249,13 @@ impl Kubernetes {
 
     /// Reads the kinds of Karmada with this client, if any, instead of from the host.
     #[must_use]
-    pub fn with_karmada(self, karmada: Option<Client>) -> Self {
+    pub(crate) fn with_karmada(self, karmada: Option<Client>) -> Self {
         Self { karmada, ..self }
     }
 
     /// Presents the tokens in these files to the members that have no credential of their own.
     #[must_use]
-    pub fn with_token_files(self, token_files: Vec<TokenFile>) -> Self {
+    pub(crate) fn with_token_files(self, token_files: Vec<TokenFile>) -> Self {
         Self { token_files, ..self }
     }
 

@@ -44,7 +44,7 @@ use tower::ServiceExt as _;
 pub use tokens::Tokens;
 
 /// Maximum connections per listener. Event streams are excluded; their handler must limit them.
-pub const MAX_CONNECTIONS: usize = 32;
+pub(crate) const MAX_CONNECTIONS: usize = 32;
 /// Time limit for a header, and so for an idle connection, as in external-dns' own server.
 const HEADER_LIMIT: Duration = Duration::from_secs(5);
 /// Time limit for sending a body or reading a response. external-dns gives up after 15 s.

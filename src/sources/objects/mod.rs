@@ -40,9 +40,10 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub use discovery::DiscoveryResource;
+pub(crate) use discovery::discovery_resources;
 pub use discovery::route_resources;
 pub(crate) use discovery::secret_text;
-pub use discovery::{DiscoveryResource, discovery_resources};
 pub(crate) use kinds::{Location, Role};
 pub use kinds::{RESOURCES, ResourceType};
 

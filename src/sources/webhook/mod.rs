@@ -58,7 +58,7 @@ pub const MAX_BODY: usize = 33_554_432;
 /// Maximum number of stored names. external-dns adds an ownership record for each record, so this allows half as many.
 pub const MAX_NAMES: usize = 50_000;
 /// If at least this many names are stored, a request that would delete all of them is refused as a likely mistake.
-pub const GUARDED_FROM: usize = 10;
+pub(crate) const GUARDED_FROM: usize = 10;
 
 /// The stored RRsets by owner name; an empty list means that there are none.
 pub(crate) type StoredNames = SortedMap<OwnerName, Vec<EndpointEntry>>;
@@ -162,7 +162,7 @@ impl Report {
     fn update(&self, update: impl FnOnce(&mut RequestFindings) -> bool) -> bool {
         let mut by_request = self.by_request.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = update(&mut by_request);
-        let findings: Vec<_> = by_request.adjusted.iter().chain(&by_request.skipped).map(|one| one.clone()).collect();
+        let findings: Vec<_> = by_request.adjusted.iter().chain(&by_request.skipped).cloned().collect();
         self.findings.send_if_modified(|known| {
             let changed = *known != findings;
             if changed {

@@ -43,8 +43,8 @@ const NAMES: usize = 100_000;
 
 pub(super) fn publisher(etcd: &Etcd) -> anyhow::Result<Arc<dyn Publisher>> {
     let section = json!({"endpoints": [etcd.endpoint()]});
-    let made = mcdns_etcd::publisher("coredns", &[APEX.parse()?], &manager()?, &section);
-    made.map_err(|faults| anyhow!(faults.join("; ")))
+    let made = mcdns_etcd::open("coredns", &[APEX.parse()?], &manager()?, &section);
+    made.map_err(|faults| anyhow!(mcdns_publish::SettingError::texts(faults).join("; ")))
 }
 
 /// Measures the time from passing an endpoint change to the engine until CoreDNS gives the new answer.

@@ -53,8 +53,8 @@ pub(super) async fn measure(report: &mut Report) -> anyhow::Result<()> {
     fs::write(credentials.path(), CREDENTIALS)?;
     let section = section(&service, credentials.path(), &json!({"changes": {"burst": BURST}}));
     let apex: OwnerName = APEX.parse()?;
-    let made = mcdns_route53::publisher("aws", std::slice::from_ref(&apex), &manager()?, &section);
-    let publisher = made.map_err(|faults| anyhow!(faults.join("; ")))?;
+    let made = mcdns_route53::open("aws", std::slice::from_ref(&apex), &manager()?, &section);
+    let publisher = made.map_err(|faults| anyhow!(mcdns_publish::SettingError::texts(faults).join("; ")))?;
     let (_leading, leads) = watch::channel(true);
     let (options, guard) = (PlanOptions::default(), GuardOptions::default());
     let mut zone =

@@ -61,7 +61,7 @@ impl Clients {
                 |state: &State| !matches!(state.standing, Freshness::Fresh | Freshness::Unread { reason: None });
             states.wait_for(failed).await.map_or(Freshness::Fresh, |state| state.standing.clone())
         });
-        let publisher = Etcd::new("etcd", &[apex()], &manager(), &section).expect("settings");
+        let publisher = Etcd::open("etcd", &[apex()], &manager(), &section).expect("settings");
         Self { publisher, source, failure, keys: 0 }
     }
 

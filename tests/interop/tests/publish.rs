@@ -36,7 +36,7 @@ fn apex() -> OwnerName {
 
 fn publisher(etcd: &Etcd) -> Arc<dyn Publisher> {
     let section = json!({"endpoints": [etcd.endpoint()], "nameServers": {"ns1": "192.0.2.53"}});
-    mcdns_etcd::publisher("coredns", &[apex()], &manager(), &section).expect("settings")
+    mcdns_etcd::open("coredns", &[apex()], &manager(), &section).expect("settings")
 }
 
 fn manager() -> ManagerId {

@@ -294,7 +294,7 @@ impl Zone {
 /// `DelegationNotChecked`, which `mcdns status` shows, and loses its server, because it applies to the whole zone.
 fn chain_diagnostic(finding: Finding) -> Finding {
     if finding.severity != Severity::Info {
-        return finding.into();
+        return finding;
     }
     let mut note = Finding::new(Reason::DelegationNotChecked, finding.message).with_severity(Severity::Info);
     note.help = finding.help;

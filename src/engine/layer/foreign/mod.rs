@@ -124,7 +124,7 @@ impl ForeignEndpoints {
                 Ok(reading) => {
                     admitted.extend(context.admit_entry(key, reading, &mut findings).map(|one| (index, one)));
                 }
-                Err(mistake) => findings.push(mistake.diagnostic(Reason::InvalidEntry, Severity::Error)),
+                Err(mistake) => findings.push(mistake.finding(Reason::InvalidEntry, Severity::Error)),
             }
             let located = |finding| (written.owner.parse().ok(), report::locate(finding, key, object, index));
             indexed.findings.extend(findings.into_iter().map(located));
@@ -244,10 +244,9 @@ impl<'a> Context<'a> {
         let omitted =
             |Mistake { message, help }| Mistake { message: format!("{message}; it is omitted from {owner}"), help };
         findings.extend(
-            errors.into_iter().map(|error| omitted(error).diagnostic(Reason::InvalidEntryTarget, Severity::Error)),
+            errors.into_iter().map(|error| omitted(error).finding(Reason::InvalidEntryTarget, Severity::Error)),
         );
-        findings
-            .extend(warnings.into_iter().map(|warning| warning.diagnostic(Reason::DoubtfulEntry, Severity::Warning)));
+        findings.extend(warnings.into_iter().map(|warning| warning.finding(Reason::DoubtfulEntry, Severity::Warning)));
         let zone = self.zones.zone_of(&owner).map(|index| &self.zones.list[index]);
         // external-dns puts the ownership record of the apex `example.com` outside the zone, at `a-example.com`.
         let is_ownership = zone.is_none() && self.is_webhook_txt(key, &entry);

@@ -129,7 +129,7 @@ fn describe(name: &OwnerName, declared: &DeclaredEntry, note: EntryNote<'_>) -> 
                 .help("give all entries with this name and type the same recordTTL")
         }
         EntryNote::TooLarge(record_type, count) => {
-            mistakes::too_large(name, record_type, count).diagnostic(Reason::EntryTooLarge, Severity::Error)
+            mistakes::too_large(name, record_type, count).finding(Reason::EntryTooLarge, Severity::Error)
         }
         EntryNote::Standby(why) => {
             let message = format!("the built-in server leaves out {set}, because its {why}");

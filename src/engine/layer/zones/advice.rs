@@ -30,7 +30,7 @@ impl Zones {
             let message = format!("{name} is below the delegation of {cut}: published, but not answered here");
             return Some(Finding::new(FindingCode::ZoneOccluded, message));
         }
-        Some(mistakes::repeated_zone(name, &zone.apex)?.diagnostic(Reason::RepeatedZone, Severity::Warning))
+        Some(mistakes::repeated_zone(name, &zone.apex)?.finding(Reason::RepeatedZone, Severity::Warning))
     }
 
     /// Returns advice on how `namespace` can get a name that the namespace `holder` has. It suggests an edit of a

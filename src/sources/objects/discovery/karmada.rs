@@ -70,7 +70,7 @@ fn selection(options: &DiscoveryOptions) -> Option<LabelSelector> {
 
 impl ResourceType {
     /// Whether this kind is read from the Karmada API server, which may differ from that of the host cluster.
-    pub fn is_in_karmada(&self) -> bool {
+    pub(crate) fn is_in_karmada(&self) -> bool {
         RESOURCE_TYPES.iter().any(|row| row.resource_kind == self.resource_kind)
     }
 }

@@ -37,7 +37,7 @@ pub struct DiscoveryResource {
 }
 
 /// Returns the resources that the enabled sources need.
-pub fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource> {
+pub(crate) fn discovery_resources(options: &DiscoveryOptions) -> Vec<DiscoveryResource> {
     rows()
         .filter_map(|resource| Some(DiscoveryResource { resource, selector: (resource.selection?)(options)? }))
         .collect()

@@ -67,7 +67,7 @@ fn listed(kind: &str, spec: &Value, status: &Value) -> (Vec<Resource>, Vec<Strin
     let object = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": spec, "status": status});
     let (observations, diagnostics) = read_listed(&object.to_string(), row).expect("an object");
     let resources = observations.iter().filter_map(|one| Some(one.object.as_ref()?.resource.clone()));
-    (resources.collect(), diagnostics.iter().map(|one| one.summary()).collect())
+    (resources.collect(), diagnostics.iter().map(mcdns_model::check::Finding::summary).collect())
 }
 
 #[test]

@@ -120,7 +120,7 @@ impl Place {
         });
         let (apex, manager): (OwnerName, ManagerId) =
             (APEX.parse().expect("a name"), "prod".parse().expect("a manager"));
-        let publisher = mcdns_route53::publisher("aws", std::slice::from_ref(&apex), &manager, &section);
+        let publisher = mcdns_route53::open("aws", std::slice::from_ref(&apex), &manager, &section);
         let publisher = publisher.expect("a publisher");
         let (leading, leads) = watch::channel(true);
         // Most names of a small zone change their type; whether that would be held is not the matter here.
