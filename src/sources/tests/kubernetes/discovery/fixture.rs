@@ -154,6 +154,13 @@ impl Files {
         rrsets.flat_map(|rrset| rrset.data().iter().map(|data| show(data)).collect::<Vec<_>>()).collect()
     }
 
+    /// The targets at a name before views divide them, as `explain` shows them.
+    pub(super) fn targets(&self, name: &str) -> String {
+        let explanation = self.engine.inspect().explain(&OwnerName::parse(name).expect("a name"));
+        let used = explanation.record.expect("a record").clusters.into_iter().filter(|cluster| cluster.used);
+        used.flat_map(|cluster| cluster.targets).collect::<Vec<_>>().join(" ")
+    }
+
     /// Whether some name is kept although none of its endpoints is ready.
     pub(super) fn is_idle(&self) -> bool {
         self.findings().contains("the name keeps its addresses")

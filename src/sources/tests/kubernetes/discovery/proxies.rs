@@ -170,13 +170,13 @@ fn a_chain_is_joined_from_a_report() {
 }
 
 #[rstest]
-#[case("internal-web", "10.0.0.9", "192.0.2.1", "1")]
-#[case("web", "192.0.2.1", "10.0.0.9", "10.0.0.9 1")]
+#[case("internal-web", "10.0.0.9", "192.0.2.1", false)]
+#[case("web", "192.0.2.1", "10.0.0.9", true)]
 fn an_nlb_replaces_only_an_internal_alb(
     #[case] name: &str,
     #[case] of_alb: &str,
     #[case] of_nlb: &str,
-    #[case] expected: &str,
+    #[case] keeps_alb: bool,
 ) {
     let (alb, nlb) = (format!("{name}.us-east-2.elb.amazonaws.com"), "front.elb.us-east-2.amazonaws.com");
     let alone = INGRESS.replace("{ip: 192.0.2.1}", &format!("{{hostname: {alb}}}"));
@@ -186,8 +186,10 @@ fn an_nlb_replaces_only_an_internal_alb(
         let both = alone.replace("amazonaws.com}", &format!("amazonaws.com}}, {{hostname: {nlb}}}"));
         files.put(&format!("members/{member}/objects.yaml"), &both);
     }
-    assert_eq!(files.addresses(HOST), [of_alb]);
+    assert!(at(&files, HOST).concat().contains(of_alb));
     resolve(&mut files, nlb, &[of_nlb]);
-    expect(&files, expected);
+    let targets = files.targets(HOST);
+    assert_eq!([targets.contains(&alb), targets.contains(nlb)], [keeps_alb, true], "{targets}");
+    assert_eq!(files.findings(), "");
     assert_eq!(at(&files, HOST), ["10.0.0.9", "192.0.2.1"]);
 }

@@ -78,7 +78,7 @@ fn each_view_gets_the_first_router_that_is_in_it() {
     let private = "ingress: [{host: www.example.com, routerCanonicalHostname: 10.0.0.9,
         conditions: [{type: Admitted, status: 'True'}]}, ";
     files.put(MEMBER, &OPENSHIFT.replace("ingress: [", private));
-    assert_eq!(files.addresses(HOST), ["10.0.0.9"]);
+    assert_eq!(files.targets(HOST), "10.0.0.9");
     assert_eq!(views_with(&files, HOST), VIEWS);
 }
 
