@@ -11,7 +11,7 @@ use e2e::{
     Mcdns, World,
     api::kinds,
     dns,
-    mcdns::{FINDINGS, Wanted, command},
+    mcdns::{Wanted, command},
     objects::{domain, merge, service},
     programs,
     server::ADMINISTRATOR,
@@ -273,7 +273,8 @@ fn until_nothing_is_held(mcdns: &Mcdns) {
 #[track_caller]
 fn until_no_other_warning(mcdns: &Mcdns) {
     wait_for("only notes", || {
-        let (_, page) = mcdns.page(FINDINGS)?;
+        // The last release, which may run here, has no parameter `exact`.
+        let (_, page) = mcdns.page("/api/v1/findings?limit=1000")?;
         let parsed: Value = serde_json::from_str(&page).map_err(|_| page.clone())?;
         let findings = parsed["items"].as_array().ok_or(page)?;
         let mut serious: Vec<_> =
