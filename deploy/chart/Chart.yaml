@@ -6,7 +6,7 @@ type: application
 # `cargo xtask dist` adds the commit to the packaged chart, as the annotation org.opencontainers.image.revision.
 version: 0.1.7
 appVersion: 0.1.7
-kubeVersion: ">=1.24.0-0"
+kubeVersion: ">=1.25.0-0"
 keywords: [dns, federation, multi-cluster, kubefed, external-dns]
 dependencies:
   - {name: crds, version: 0.0.0, condition: crds.enabled}

@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "15"
+    mcdns.io/crd-version: "16"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -129,6 +129,10 @@ spec:
               - namespace
               - names
               type: object
+              x-kubernetes-preserve-unknown-fields: true
+              x-kubernetes-validations:
+              - message: has an unknown field; the known fields are names, namespace
+                rule: "size(dyn(self)) == (has(self.names) ? 1 : 0) + (has(self.__namespace__) ? 1 : 0)"
             type: array
           reserveServiceNames:
             description: >-
@@ -179,6 +183,12 @@ spec:
         required:
         - domain
         type: object
+        x-kubernetes-preserve-unknown-fields: true
+        x-kubernetes-validations:
+        - message: >-
+            has an unknown field; the known fields are allowedNamespaces, apiVersion,
+            domain, kind, metadata, nameServer, namespaceRules, reserveServiceNames, status
+          rule: "size(dyn(self)) == (has(self.allowedNamespaces) ? 1 : 0) + (has(self.apiVersion) ? 1 : 0) + (has(self.domain) ? 1 : 0) + (has(self.kind) ? 1 : 0) + (has(self.metadata) ? 1 : 0) + (has(self.nameServer) ? 1 : 0) + (has(self.namespaceRules) ? 1 : 0) + (has(self.reserveServiceNames) ? 1 : 0) + (has(self.status) ? 1 : 0)"
     served: true
     storage: true
     subresources:

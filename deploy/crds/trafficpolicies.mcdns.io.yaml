@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "15"
+    mcdns.io/crd-version: "16"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -136,6 +136,10 @@ spec:
                           maxItems: 1000
                           type: array
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-validations:
+                      - message: has an unknown field; the known fields are continents, countries, networks
+                        rule: "size(dyn(self)) == (has(self.continents) ? 1 : 0) + (has(self.countries) ? 1 : 0) + (has(self.networks) ? 1 : 0)"
                     name:
                       description: Identifies the rule in statuses and explanations.
                       maxLength: 63
@@ -184,6 +188,10 @@ spec:
                                       type: string
                                     type: array
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                                x-kubernetes-validations:
+                                - message: has an unknown field; the known fields are key, operator, values
+                                  rule: "size(dyn(self)) == (has(self.key) ? 1 : 0) + (has(self.operator) ? 1 : 0) + (has(self.values) ? 1 : 0)"
                               type: array
                             matchLabels:
                               additionalProperties:
@@ -191,6 +199,10 @@ spec:
                               description: Labels with exactly these values.
                               type: object
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                          - message: has an unknown field; the known fields are matchExpressions, matchLabels
+                            rule: "size(dyn(self)) == (has(self.matchExpressions) ? 1 : 0) + (has(self.matchLabels) ? 1 : 0)"
                         clusters:
                           description: Names of clusters and external targets.
                           items:
@@ -208,6 +220,10 @@ spec:
                           maxItems: 1000
                           type: array
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-validations:
+                      - message: has an unknown field; the known fields are clusterSelector, clusters, regions
+                        rule: "size(dyn(self)) == (has(self.clusterSelector) ? 1 : 0) + (has(self.clusters) ? 1 : 0) + (has(self.regions) ? 1 : 0)"
                     whenDown:
                       description: >-
                         If none of the pools can serve, `Leave` gives the clients other pools and
@@ -221,6 +237,10 @@ spec:
                   - match
                   - to
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                  - message: has an unknown field; the known fields are match, name, to, whenDown
+                    rule: "size(dyn(self)) == (has(self.match) ? 1 : 0) + (has(self.name) ? 1 : 0) + (has(self.to) ? 1 : 0) + (has(self.whenDown) ? 1 : 0)"
                 maxItems: 32
                 type: array
               externalTargets:
@@ -263,6 +283,12 @@ spec:
                   - name
                   - addresses
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                  - message: >-
+                      has an unknown field; the known fields are addresses, availabilityZone, name,
+                      region, weight
+                    rule: "size(dyn(self)) == (has(self.addresses) ? 1 : 0) + (has(self.availabilityZone) ? 1 : 0) + (has(self.name) ? 1 : 0) + (has(self.region) ? 1 : 0) + (has(self.weight) ? 1 : 0)"
                 maxItems: 1000
                 type: array
               failover:
@@ -309,6 +335,10 @@ spec:
                     - cluster
                     - time
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: has an unknown field; the known fields are cluster, time
+                      rule: "size(dyn(self)) == (has(self.cluster) ? 1 : 0) + (has(self.time) ? 1 : 0)"
                   resume:
                     description: >-
                       The ID of the pin to end, from `status.pins`; several are separated by commas.
@@ -361,6 +391,10 @@ spec:
                                       type: string
                                     type: array
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                                x-kubernetes-validations:
+                                - message: has an unknown field; the known fields are key, operator, values
+                                  rule: "size(dyn(self)) == (has(self.key) ? 1 : 0) + (has(self.operator) ? 1 : 0) + (has(self.values) ? 1 : 0)"
                               type: array
                             matchLabels:
                               additionalProperties:
@@ -368,6 +402,10 @@ spec:
                               description: Labels with exactly these values.
                               type: object
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                          - message: has an unknown field; the known fields are matchExpressions, matchLabels
+                            rule: "size(dyn(self)) == (has(self.matchExpressions) ? 1 : 0) + (has(self.matchLabels) ? 1 : 0)"
                         clusters:
                           description: Names of clusters and external targets.
                           items:
@@ -385,9 +423,19 @@ spec:
                           maxItems: 1000
                           type: array
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-validations:
+                      - message: has an unknown field; the known fields are clusterSelector, clusters, regions
+                        rule: "size(dyn(self)) == (has(self.clusterSelector) ? 1 : 0) + (has(self.clusters) ? 1 : 0) + (has(self.regions) ? 1 : 0)"
                     maxItems: 1000
                     type: array
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: >-
+                    has an unknown field; the known fields are failback, failbackDelay,
+                    minHealthyPercent, pin, resume, tiers
+                  rule: "size(dyn(self)) == (has(self.failback) ? 1 : 0) + (has(self.failbackDelay) ? 1 : 0) + (has(self.minHealthyPercent) ? 1 : 0) + (has(self.pin) ? 1 : 0) + (has(self.resume) ? 1 : 0) + (has(self.tiers) ? 1 : 0)"
               healthCheck:
                 description: How each address is probed.
                 properties:
@@ -477,6 +525,13 @@ spec:
                 required:
                 - protocol
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: >-
+                    has an unknown field; the known fields are ca, expectedStatuses,
+                    failureThreshold, host, insecureSkipVerify, interval, maxStale, path, port, protocol,
+                    retryInterval, service, successThreshold, timeout, tls
+                  rule: "size(dyn(self)) == (has(self.ca) ? 1 : 0) + (has(dyn(self).expectedStatuses) ? 1 : 0) + (has(self.failureThreshold) ? 1 : 0) + (has(self.host) ? 1 : 0) + (has(self.insecureSkipVerify) ? 1 : 0) + (has(self.interval) ? 1 : 0) + (has(self.maxStale) ? 1 : 0) + (has(self.path) ? 1 : 0) + (has(self.port) ? 1 : 0) + (has(self.protocol) ? 1 : 0) + (has(self.retryInterval) ? 1 : 0) + (has(self.service) ? 1 : 0) + (has(self.successThreshold) ? 1 : 0) + (has(self.timeout) ? 1 : 0) + (has(self.tls) ? 1 : 0)"
               maxAddresses:
                 description: Most addresses in one answer.
                 format: int64
@@ -486,6 +541,10 @@ spec:
               proximity:
                 description: Write `{}` to prefer the pools that are nearest to the client.
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: has an unknown field; it must be {}
+                  rule: size(dyn(self)) == 0
               readiness:
                 description: How many ready endpoints a pool needs, and what happens without any.
                 properties:
@@ -506,6 +565,10 @@ spec:
                     - Deny
                     type: string
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: has an unknown field; the known fields are minEndpoints, whenNone
+                  rule: "size(dyn(self)) == (has(self.minEndpoints) ? 1 : 0) + (has(self.whenNone) ? 1 : 0)"
               targetRefs:
                 description: >-
                   The records that the policy applies to, in its own namespace. If several
@@ -537,6 +600,10 @@ spec:
                   - kind
                   - name
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                  - message: has an unknown field; the known fields are kind, name
+                    rule: "size(dyn(self)) == (has(self.kind) ? 1 : 0) + (has(self.name) ? 1 : 0)"
                 maxItems: 1000
                 minItems: 1
                 type: array
@@ -569,9 +636,20 @@ spec:
                     - ReadyEndpoints
                     type: string
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
+                x-kubernetes-validations:
+                - message: has an unknown field; the known fields are clusters, from
+                  rule: "size(dyn(self)) == (has(self.clusters) ? 1 : 0) + (has(self.from) ? 1 : 0)"
             required:
             - targetRefs
             type: object
+            x-kubernetes-preserve-unknown-fields: true
+            x-kubernetes-validations:
+            - message: >-
+                has an unknown field; the known fields are affinity, clientRules,
+                externalTargets, failover, healthCheck, maxAddresses, proximity, readiness, targetRefs, ttl,
+                weights
+              rule: "size(dyn(self)) == (has(self.affinity) ? 1 : 0) + (has(self.clientRules) ? 1 : 0) + (has(self.externalTargets) ? 1 : 0) + (has(self.failover) ? 1 : 0) + (has(self.healthCheck) ? 1 : 0) + (has(self.maxAddresses) ? 1 : 0) + (has(self.proximity) ? 1 : 0) + (has(self.readiness) ? 1 : 0) + (has(self.targetRefs) ? 1 : 0) + (has(self.ttl) ? 1 : 0) + (has(self.weights) ? 1 : 0)"
           status:
             default:
               observedGeneration: -1
@@ -1076,6 +1154,7 @@ spec:
         required:
         - spec
         type: object
+        x-kubernetes-preserve-unknown-fields: true
         x-kubernetes-validations:
         - message: spec.healthCheck needs a port, unless the protocol is HTTP or HTTPS
           rule: >-
@@ -1349,6 +1428,10 @@ spec:
           rule: >-
             self.spec == oldSelf.spec || !has(self.spec.externalTargets) ||
             self.spec.externalTargets.all(one, has(one.region) || !has(one.availabilityZone))
+        - message: >-
+            has an unknown field; the known fields are apiVersion, kind, metadata, spec,
+            status
+          rule: "size(dyn(self)) == (has(self.apiVersion) ? 1 : 0) + (has(self.kind) ? 1 : 0) + (has(self.metadata) ? 1 : 0) + (has(self.spec) ? 1 : 0) + (has(self.status) ? 1 : 0)"
     served: true
     storage: true
     subresources:

@@ -43,9 +43,6 @@ spec:
   syncPolicy:
     # Without allowEmpty, the last Drain would stay in force after you remove it.
     automated: {prune: true, selfHeal: true, allowEmpty: true}
-    syncOptions:
-      # The default apply drops a misspelt field. A Drain with `record` for `records` would drain the whole cluster.
-      - ServerSideApply=true
     # In a new cluster, the first attempts can precede the CRDs. With `refresh`, a correction need not wait for the rest.
     retry:
       limit: 20

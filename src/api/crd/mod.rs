@@ -7,16 +7,17 @@
 //!
 //! * What any KubeFed release accepted stays valid: nothing is required that was not, and none of its kinds has a default.
 //!   Beyond its schema, only values are refused that never worked there: a TTL that no message can carry (RFC 2181
-//!   section 8), invalid names (RFC 1123 section 2.1).
+//!   section 8), invalid names (RFC 1123 section 2.1), and the unknown fields of a Domain (`unknown.rs`).
 //! * A definition carries [`VERSION_ANNOTATION`]. Each change of a schema increments [`VERSION`] and only adds to the
 //!   schema, so an old and a new mcdns can run side by side on the newer definition.
-//! * Only what Kubernetes 1.25 knows is used, so that one set of definitions fits every host. An older API server drops
-//!   the rules (they are behind a feature gate there) and keeps the limits.
+//! * Only what Kubernetes 1.25 knows is used, so that one set of definitions fits every host. An older API server runs
+//!   no rules, and would store unknown fields.
 
 mod limits;
 mod shape;
 #[cfg(test)]
 mod tests;
+mod unknown;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -25,7 +26,7 @@ use serde_json::{Value, json};
 use crate::{dns, federation, policy, report, site, traffic};
 
 /// Version of the schemas; incremented with every change of one.
-pub const VERSION: u32 = 15;
+pub const VERSION: u32 = 16;
 
 /// Annotation of a definition that holds its [`VERSION`].
 pub const VERSION_ANNOTATION: &str = "mcdns.io/crd-version";
@@ -348,6 +349,9 @@ fn schema(kind: &Kind) -> Value {
         schema["required"] = json!(required);
     }
     limits::put(kind.name, &mut schema);
+    if unknown::REFUSED_IN.contains(&kind.name) {
+        unknown::refuse(&mut schema);
+    }
     schema
 }
 

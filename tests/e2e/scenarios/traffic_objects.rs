@@ -160,6 +160,40 @@ fn the_crds_refuse_invalid_specs_and_nothing_else() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// The requests ask for no strict validation, like those of Helm 3 and of Argo CD's default apply.
+#[test]
+fn the_crds_refuse_unknown_fields_and_accept_their_corrections() {
+    let world = World::with_members(0);
+    let policy = |spec: Value| (kinds::TRAFFIC_POLICY, traffic_policy("default/web", &spec));
+    let with = |mut object: Value, fields: Value| {
+        merge(&mut object, &fields);
+        object
+    };
+    let whole_drain = |fields: Value| (kinds::DRAIN, with(drain(&json!({"cluster": "a"})), fields));
+    let zone = |fields: Value| (kinds::DOMAIN, with(domain("galactic", "example.com"), fields));
+    let rule = json!({"namespace": "shop", "names": ["example.com"]});
+    let selector = |key: &str| json!({"failover": {"tiers": [{"clusterSelector": {key: {"role": "standby"}}}]}});
+    let check = |key: &str| json!({"healthCheck": {"protocol": "HTTP", key: [200, "300-399"]}});
+    let cases = [
+        (whole_drain(json!({"spec": {"record": ["a/b"]}})), whole_drain(json!({"spec": {"records": ["a/b"]}}))),
+        (whole_drain(json!({"namespaces": ["a"]})), whole_drain(json!({"spec": {"namespaces": ["a"]}}))),
+        (policy(json!({"failOver": {"failback": "Manual"}})), policy(json!({"failover": {"failback": "Manual"}}))),
+        (policy(selector("matchLabel")), policy(selector("matchLabels"))),
+        (policy(check("expectedStatus")), policy(check("expectedStatuses"))),
+        (policy(json!({"proximity": {"enabled": false}})), policy(json!({"proximity": {}}))),
+        (zone(json!({"allowedNamespace": ["shop"]})), zone(json!({"allowedNamespaces": ["shop"]}))),
+        (
+            zone(json!({"namespaceRules": [with(rule.clone(), json!({"name": "a"}))]})),
+            zone(json!({"namespaceRules": [rule]})),
+        ),
+    ];
+    for ((kind, wrong), (_, right)) in cases {
+        let message = dry_run(&world, kind, &wrong).expect_err("an unknown field");
+        assert!(message.contains("has an unknown field"), "{wrong}: {message}");
+        assert_eq!(dry_run(&world, kind, &right).err(), None, "{right}");
+    }
+}
+
 #[test]
 fn the_status_keeps_every_field_of_the_last_valid_spec() {
     let world = World::with_members(0);

@@ -105,7 +105,7 @@ impl<'a, T: Tool> Installation<'a, T> {
     pub(super) fn survive_mistakes(&self) {
         let mistakes = [
             (POLICY_FILE, policy("ohoi-1"), policy("ohio-1"), T::REFUSAL),
-            (DRAIN_FILE, drain("record"), drain("records"), ".spec.record: field not declared in schema"),
+            (DRAIN_FILE, drain("record"), drain("records"), "has an unknown field; the known fields are cluster,"),
         ];
         for (file, wrong, right, report) in mistakes {
             self.platform.write(file, &wrong);

@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "15"
+    mcdns.io/crd-version: "16"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -127,6 +127,12 @@ spec:
             required:
             - cluster
             type: object
+            x-kubernetes-preserve-unknown-fields: true
+            x-kubernetes-validations:
+            - message: >-
+                has an unknown field; the known fields are cluster, namespaces, over, records,
+                to, ttl
+              rule: "size(dyn(self)) == (has(self.cluster) ? 1 : 0) + (has(self.namespaces) ? 1 : 0) + (has(self.over) ? 1 : 0) + (has(self.records) ? 1 : 0) + (has(self.to) ? 1 : 0) + (has(self.ttl) ? 1 : 0)"
           status:
             default:
               observedGeneration: -1
@@ -227,6 +233,7 @@ spec:
         required:
         - spec
         type: object
+        x-kubernetes-preserve-unknown-fields: true
         x-kubernetes-validations:
         - message: spec.to must not be the cluster that is drained
           rule: has(self.status) || !has(self.spec.to) || self.spec.to != self.spec.cluster
@@ -242,6 +249,10 @@ spec:
             spec.over must be a duration of at most 30d, in whole numbers with units, such
             as 500ms, 30s, 5m or 1h30m
           rule: "self.spec == oldSelf.spec || !has(self.spec.over) || self.spec.over.matches('^(0|[+]?([0-9]+(ms|s|m|h|d))+)$') && duration(self.spec.over.replace('d', 'h')).getSeconds() + 23 * 3600 * (self.spec.over.matches('^[0-9]+d') ? int(self.spec.over.split('d')[0]) : 0) <= 30 * 86400"
+        - message: >-
+            has an unknown field; the known fields are apiVersion, kind, metadata, spec,
+            status
+          rule: "size(dyn(self)) == (has(self.apiVersion) ? 1 : 0) + (has(self.kind) ? 1 : 0) + (has(self.metadata) ? 1 : 0) + (has(self.spec) ? 1 : 0) + (has(self.status) ? 1 : 0)"
     served: true
     storage: true
     subresources:
