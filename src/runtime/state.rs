@@ -121,6 +121,7 @@ pub struct State {
     deferred_options: Option<Options>,
     addresses: AddressWait,
     expects_objects: bool,
+    loses_pins: bool,
     /// True while the state directory is released to a new process, during a zero-downtime restart.
     paused: bool,
     review_at: Option<Timestamp>,
@@ -280,6 +281,9 @@ impl State {
         findings.retain(|finding| self.expects_objects || finding.code != FindingCode::EmptyFederation);
         findings.extend(self.engine.inspect().diagnose_clients(&self.clients.options));
         findings.extend(self.engine.inspect().diagnose_missing_coordinates(self.clients.geoip.as_deref()));
+        if self.loses_pins {
+            findings.extend(self.engine.inspect().diagnose_unstored_pins());
+        }
         findings.extend(self.catalog.serial_findings(&self.engine));
         findings.extend(self.reports.discovery_finding());
         findings.extend(self.sites.findings(&self.engine.facts().options().system_namespace));

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use support::process::Process;
 
 use crate::program::{
-    Finished, Program, Scratch, edit, endpoints, eventually, mcdns, replace, request, run, set_ohio_ready,
-    without_times,
+    FINDINGS, Finished, Program, Scratch, edit, endpoints, eventually, finish, mcdns, replace, request, run,
+    set_ohio_ready, text, until_page_has, without_times,
 };
 
 const DEMO: &str = "deploy/demo/two-regions";
@@ -223,6 +223,31 @@ fn the_timeline_has_edits_pins_and_new_holders() {
     until_prints(&program, "names", "n0.example.com");
     replace(&federation.join("host/endpoints.json"), &endpoints(1).replace("shop", "blog"));
     until_prints(&program, "history -n shop", "n0.example.com moved from namespace shop to blog");
+}
+
+#[test]
+fn manual_failback_without_a_state_directory_is_an_error_but_still_applies() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    let apply = |failback: &str| {
+        let failover = json!({"tiers": [{"clusters": ["tokyo-1"]}], "failback": failback});
+        let policy = json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy",
+            "metadata": {"name": "web", "namespace": "shop"},
+            "spec": {"targetRefs": [{"kind": "Service", "name": "web"}], "failover": failover}});
+        replace(&federation.join("host/policy.json"), &policy.to_string());
+    };
+    let check = || mcdns(&["check", text(&federation)]);
+    apply("Automatic");
+    finish(&mut check()).expect_code(0);
+
+    apply("Manual");
+    assert!(finish(&mut check()).expect_code(1).stdout.contains("error[pin-not-stored]: TrafficPolicy shop/web"));
+    finish(check().env("MCDNS_STATE_DIR", scratch.path("state"))).expect_code(0);
+    let without_state = Program::run(&federation);
+    until_page_has(&without_state, FINDINGS, "pin-not-stored");
+    without_state.until_data("web.shop.galactic.svc.example.com", &["198.51.100.31"]);
+    let (_, findings) = start(&federation, &scratch).page(FINDINGS);
+    assert!(findings.contains("items") && !findings.contains("pin-not-stored"), "{findings}");
 }
 
 #[test]

@@ -169,6 +169,9 @@ fn check_directory(
         findings.retain(|finding| finding.code != FindingCode::EmptyFederation);
     } else {
         findings.extend(loaded.engine.inspect().diagnose_clients(&settings.client_options()));
+        if settings.state_dir.value.is_none() {
+            findings.extend(loaded.engine.inspect().diagnose_unstored_pins());
+        }
     }
     findings.extend(loaded.engine.inspect().diagnose_missing_coordinates(geoip));
     if !geoip.is_some_and(GeoTable::has_countries) {

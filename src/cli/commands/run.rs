@@ -49,6 +49,8 @@ pub(super) fn run(
         let mut builder = Builder::new(settings)?;
         let progress = output.progress("reading the sources");
         let (leadership, ignored) = add_sources(&mut builder, settings).await?;
+        // Only the demo redirects probes. Its directory does not outlast a restart either.
+        builder.components.setup.loses_pins &= probe_redirects.is_empty();
         add_prober(&mut builder, settings, probe_redirects)?;
         let keys = PublisherKeys::new(settings);
         // The findings are empty, because the settings have been validated.
@@ -141,6 +143,7 @@ async fn add_sources(
     let mut ignored = BTreeMap::new();
     if let Some(path) = directory {
         components.setup.expects_objects = !kubernetes;
+        components.setup.loses_pins = !kubernetes && settings.state_dir.value.is_none();
         components.setup.overlay = kubernetes.then(|| Overlay::between(DirectorySource::ID, &from_files, &from_host));
         let (source, first) = DirectorySource::launch(path, settings, from_files)?;
         // If the directory is unreadable, keep using the hosts file that it had before the restart.

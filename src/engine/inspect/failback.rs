@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    ClusterName, NamespacedName, RecordId, Timestamp,
-    check::{Finding, Reason, Severity},
+    ClusterName, NamespacedName, ObjectKey, RecordId, ResourceKind, Timestamp,
+    check::{Finding, FindingCode, Reason, Severity},
     collections::CollectBTree as _,
     traffic::{
         Failback, Policy,
@@ -39,6 +39,26 @@ pub struct CurrentPin<'a> {
 }
 
 impl<'a> Inspector<'a> {
+    /// Returns an error for each policy that makes pins. Call this only if there is no place to store them.
+    pub fn diagnose_unstored_pins(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for name in self.traffic.policy_names() {
+            let Some((object, policy)) = self.facts.policy_with_object(name) else { continue };
+            if policy.failover.failback != Failback::Manual {
+                continue;
+            }
+            let message =
+                "there is no state directory, so a restart would end a pin and return clients to the first tier";
+            let finding = Finding::new(FindingCode::PinNotStored, message)
+                .at_origin(object.origin.as_ref())
+                .with_subject(ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name))
+                .field("spec.failover.failback")
+                .help("set stateDir in the settings, or MCDNS_STATE_DIR in the environment");
+            findings.push(finding);
+        }
+        findings
+    }
+
     /// Returns the pins that apply here, and those that this site refuses.
     pub fn current_pins(&self) -> Vec<CurrentPin<'a>> {
         let mut all = Vec::new();

@@ -128,6 +128,8 @@ finding_codes! {
     TargetLeftOut = "target-left-out", Error;
     /// Every cluster with targets is unready, or no address passes its check; the last known targets are served.
     AllDown = "all-down", Warning;
+    /// A policy has `failback: Manual`, but without Kubernetes or a state directory, a restart ends its pins.
+    PinNotStored = "pin-not-stored", Error;
     /// A name is outside all zones, so mcdns neither serves it nor publishes it to a provider.
     OutsideZones = "outside-zones", Warning;
     /// A workload without any reachable target, or a drain that has nowhere to move a name to.

@@ -41,6 +41,8 @@ pub struct Setup {
     pub replicated: bool,
     /// Whether to report a finding if the sources have no objects.
     pub expects_objects: bool,
+    /// Whether to report the policies that make pins, because a restart would end those.
+    pub loses_pins: bool,
     /// Whether readiness, publishing and NXDOMAIN answers wait until the saved objects and health check results are
     /// refreshed. This requires a running health checker.
     pub renews_state: bool,
@@ -61,6 +63,7 @@ impl State {
             overlay,
             replicated,
             expects_objects,
+            loses_pins,
             renews_state,
             site,
         } = setup;
@@ -92,6 +95,7 @@ impl State {
             source_holds: SortedMap::new(),
             addresses: if syncs { AddressWait::Syncing } else { AddressWait::Over },
             expects_objects,
+            loses_pins,
             paused: false,
             review_at: Some(now),
             has_stale_findings: true,
