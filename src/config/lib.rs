@@ -309,9 +309,13 @@ impl Settings {
             Some(path) => {
                 let text = fs::File::open(path).and_then(|file| bounded::text(file, FILE_LIMIT.into()));
                 let text = text.map_err(|error| {
-                    let help = "give --settings a YAML file that this user can read";
                     let message = format!("the settings cannot be read: {error}");
-                    to_error(Finding::new(FindingCode::Unreadable, message).at(&name, 0, 0).help(help))
+                    let finding = Finding::new(FindingCode::Unreadable, message).at(&name, 0, 0);
+                    // The message about an encoding already says how to save the file.
+                    if error.kind() == std::io::ErrorKind::InvalidData {
+                        return to_error(finding);
+                    }
+                    to_error(finding.help("give --settings a YAML file that this user can read"))
                 })?;
                 Some(Node::parse(&text, &name).map_err(|finding| to_error(*finding))?)
             }
