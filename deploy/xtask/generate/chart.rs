@@ -161,7 +161,7 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&[r"settings.sources.discovery.from=labels\, istio\,"], "from: labels, istio,", 2),
     (&[r"settings.sources.discovery.from[1]=labels\,istio"], "- labels,istio", 2),
     (&["settings.serve.rotateAddresses=Off,settings.serve.workers=+2,settings.serve.identity=7"], "identity: 7", 2),
-    (&["settings.publish.to[0].etcd.ca=x1x,settings.publish.to[1].route53=null"], "x1x", 2),
+    (&["settings.publish.to[0].etcd.caFile=x1x,settings.publish.to[1].route53=null"], "x1x", 2),
     (&["domain.name=a,domain.zone=b,settings.sources.discovery="], "domain: a", 2),
     // Secrets stay out of the annotation.
     (&["settings.serve.keys[0].secret=x1x"], "x1x", 1),
