@@ -129,8 +129,9 @@ ports:
 # Access to the web console and the API on the admin port. /healthz, /readyz and /metrics never need a token or TLS.
 # See docs/guides/console.md and docs/reference/api.md.
 admin:
-  # -- Requests that must come from loopback or carry a token: `actions`, or `all` to include reads.
-  authenticate: actions
+  # -- Requests that must come from loopback or carry a token: `actions`, or `all` to include reads. Empty means
+  # `all`, but `actions` with rbac.viewers or `trustLoopback: false`, where commands could not read without a token.
+  authenticate: ""
   # -- Accept requests from loopback (`kubectl exec`, `kubectl port-forward`) without a token. Set it to false if a
   # sidecar or proxy forwards other clients' requests from loopback.
   trustLoopback: true
@@ -260,7 +261,8 @@ serviceAccount:
 rbac:
   # -- Create roles and bindings. If you manage them yourself, `helm template` shows the required rules.
   create: true
-  # -- RBAC subjects that get the viewer role, for `mcdns status`, `explain` and a read-only console.
+  # -- RBAC subjects that get the viewer role, for `mcdns status`, `explain` and a read-only console. With
+  # viewers, reads need no token, so only the NetworkPolicy protects them.
   viewers: []
 
 podDisruptionBudget:

@@ -94,7 +94,7 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 
 {{- /* The values of the admin port, with the defaults that `helm upgrade --reuse-values` leaves out. */ -}}
 {{- define "mcdns.admin" -}}
-{{- $values := dict "authenticate" "actions" "trustLoopback" true "tlsSecret" "" "hostActions" true }}
+{{- $values := dict "authenticate" "" "trustLoopback" true "tlsSecret" "" "hostActions" true }}
 {{- range $key, $value := .Values.admin }}{{ if not (kindIs "invalid" $value) }}{{ $_ := set $values $key $value }}{{ end }}{{ end }}
 {{- toYaml $values }}
 {{- end }}
@@ -131,9 +131,12 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- /* "::" takes IPv4 as well, and the kubelet probes the first address of the pod, whichever family that has. */ -}}
 {{- $address := ternary "::" (first .Values.listenAddresses) (has "::" .Values.listenAddresses) }}
 {{- $admin := dict "listen" (include "mcdns.listener" (dict "address" $address "port" .Values.ports.admin)) }}
-{{- /* Defaults are left out, so that an older image accepts the file. */ -}}
 {{- with include "mcdns.admin" . | fromYaml }}
-{{- if ne .authenticate "actions" }}{{ $_ := set $admin "authenticate" .authenticate }}{{ end }}
+{{- /* Commands send no token. They arrive from loopback, or those of viewers through the API server's proxy. */ -}}
+{{- $trustsLoopback := has (dig "admin" "trustLoopback" .trustLoopback $own | toString | lower) (list "true" "on" "yes" "y") }}
+{{- $authenticate := .authenticate | default (ternary "all" "actions" (and $trustsLoopback (empty $values.rbac.viewers))) }}
+{{- /* The program's defaults are left out, so that an older image accepts the file. */ -}}
+{{- if ne $authenticate "actions" }}{{ $_ := set $admin "authenticate" $authenticate }}{{ end }}
 {{- if not .trustLoopback }}{{ $_ := set $admin "trustLoopback" false }}{{ end }}
 {{- if .tlsSecret }}{{ $_ := merge $admin (dict "certificate" "/etc/mcdns/admin-tls/tls.crt" "key" "/etc/mcdns/admin-tls/tls.key") }}{{ end }}
 {{- end }}

@@ -3,6 +3,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:

@@ -126,7 +126,15 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
         3,
     ),
     (&["settings.sources.kubernetes.writesPerSecond=200"], "writesPerSecond: 200", 2),
-    (&["admin.authenticate=all"], "authenticate: all", 2),
+    // Reads need a token, unless commands would then need one too.
+    (&[], "authenticate: all", 2),
+    (&["hostOnly.enabled=true"], "authenticate: all", 2),
+    (&["admin.authenticate=actions"], "authenticate:", 0),
+    (&["settings.admin.authenticate=actions"], "authenticate: all", 0),
+    (&["rbac.viewers[0].kind=Group,rbac.viewers[0].name=a"], "authenticate:", 0),
+    (&["admin.trustLoopback=false"], "authenticate:", 0),
+    (&["settings.admin.trustLoopback=Off"], "authenticate:", 0),
+    (&["admin.authenticate=all,admin.trustLoopback=false"], "authenticate: all", 2),
     (&["admin.trustLoopback=false,admin.tlsSecret=a"], "trustLoopback: false", 2),
     // The path appears in the certificate and key settings, and in the volume mount.
     (&["admin.tlsSecret=a"], "/etc/mcdns/admin-tls", 5),

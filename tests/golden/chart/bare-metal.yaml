@@ -76,6 +76,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:
@@ -600,9 +601,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 7843d7698e1b80e1f3df9462c7e09e23e24d10d6bfab53bbb4e3538d2eba73f1
+        checksum/settings: cc992cc11d05cc4c65716e27e2bf20b67f2ac568e287db45d799d31ec5e0bd10
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           dnsEndpoints:
             groups:

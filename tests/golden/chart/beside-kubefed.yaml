@@ -70,6 +70,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:
@@ -528,9 +529,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: fcf3f27bee0e1de5977d5025b7f623491c3cc5de527fb753b54f286c39c69490
+        checksum/settings: 8803ff18b0176aa8f332151c9f3d1c8103348a1795fe105a7640188c2b2c48e8
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           dnsEndpoints:
             groups:

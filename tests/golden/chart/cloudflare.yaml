@@ -70,6 +70,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:
@@ -552,9 +553,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 1958f3a3b686c4707ab2bfc4b69f0e6ab22928d98ab4d53259f2352c3d1079e0
+        checksum/settings: 1ff4306270325f10cb8e60e5cde38345a715330f4b3f24d7cc9d3a56a5f684bb
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           dnsEndpoints:
             groups:

@@ -70,6 +70,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:
@@ -635,9 +636,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 456f610d2d0cb0c0241f18de9f6288eeeb572347a5cc2736c74b279f7cfaf808
+        checksum/settings: a329afa688ad8e0a6490b98465cf0feb6c56a54d037dc4fc75c1c7dfffcfa4cd
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           dnsEndpoints:
             groups:

@@ -72,6 +72,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:
@@ -549,9 +550,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 06396122c69f986aa563bf5f5a59fa904499f0ce0cd3686966b990bcbccccfb6
+        checksum/settings: f966fcadf70f11f85624696aa466eb7454d39e167f71aa35e0cedde11e668e6f
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           dnsEndpoints:
             groups:

@@ -70,6 +70,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     log:
       format: json
@@ -182,9 +183,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 98c254f2efb424a16961bef518148575474e2ccef4590020170adc2370fcb646
+        checksum/settings: e5b8f410f2f2f1cff042fb533313ac06c8fa11ac5d3e16220a32d1eadd782e0b
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           log:
             format: json

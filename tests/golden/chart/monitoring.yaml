@@ -70,6 +70,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     dnsEndpoints:
       groups:
@@ -627,9 +628,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 494f7d353c5226039bd5d3408a9f30211793fa3aaee7ac3862408987a28c055d
+        checksum/settings: 42335366c093482cc3f38ce6e704e6d05fa2466b1646dbf7908ccbed145042e7
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           dnsEndpoints:
             groups:

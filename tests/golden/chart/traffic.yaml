@@ -72,6 +72,7 @@ apiVersion: v1
 data:
   settings.yaml: |
     admin:
+      authenticate: all
       listen: '[::]:8080'
     clients:
       geoipDatabase: /etc/mcdns/geoip/GeoLite2-City.mmdb
@@ -587,9 +588,10 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: b624d93346be05f99ab2f5edbceebb743f03ad716406e573b42143c668ff6579
+        checksum/settings: 2d1197521a0f3b80fccbfec3a271b6482443ae19966b5d260e6774535395e03a
         mcdns.io/settings: |
           admin:
+            authenticate: all
             listen: '[::]:8080'
           clients:
             geoipDatabase: /etc/mcdns/geoip/GeoLite2-City.mmdb

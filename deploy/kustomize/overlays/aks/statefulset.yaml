@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: b37cd49dd54c2dc3872b7a86ba58c59bd778d6f3fe7fc66e788e83fa5a717068
+        checksum/settings: 0dbb28aad178a131f2ec610239e07568ffdcb6a50236f8a3b98f1e179567b5ca
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns

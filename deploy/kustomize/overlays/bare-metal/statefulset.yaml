@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 7843d7698e1b80e1f3df9462c7e09e23e24d10d6bfab53bbb4e3538d2eba73f1
+        checksum/settings: cc992cc11d05cc4c65716e27e2bf20b67f2ac568e287db45d799d31ec5e0bd10
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns

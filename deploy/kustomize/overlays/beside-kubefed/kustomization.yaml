@@ -7,7 +7,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\n  - externaldns.k8s.io\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\n  - externaldns.k8s.io\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:
@@ -197,7 +197,7 @@ patches:
       {
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
-        "value": "fcf3f27bee0e1de5977d5025b7f623491c3cc5de527fb753b54f286c39c69490"
+        "value": "8803ff18b0176aa8f332151c9f3d1c8103348a1795fe105a7640188c2b2c48e8"
       }
     ]
   target:

@@ -7,7 +7,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  discovery:\n    domain: galactic\n    from:\n    - labels\n    - gatewayRoutes\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  discovery:\n    domain: galactic\n    from:\n    - labels\n    - gatewayRoutes\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       },
       {
         "op": "add",
@@ -26,7 +26,7 @@ patches:
       {
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
-        "value": "456f610d2d0cb0c0241f18de9f6288eeeb572347a5cc2736c74b279f7cfaf808"
+        "value": "a329afa688ad8e0a6490b98465cf0feb6c56a54d037dc4fc75c1c7dfffcfa4cd"
       },
       {
         "op": "replace",

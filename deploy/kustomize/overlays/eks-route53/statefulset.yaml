@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: b43e9b4d8a410faecd45c2f37fb9cc963da287a098726999ce196d7cedb9b9bb
+        checksum/settings: c5e4f76bd943c0a6b220982a384ff4d4cde42995f113d7775da37d919756de7e
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns

@@ -54,7 +54,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  advertise:\n  - 198.51.100.10\n  - 198.51.100.11\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  advertise:\n  - 198.51.100.10\n  - 198.51.100.11\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:

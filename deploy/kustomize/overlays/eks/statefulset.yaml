@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 06396122c69f986aa563bf5f5a59fa904499f0ce0cd3686966b990bcbccccfb6
+        checksum/settings: f966fcadf70f11f85624696aa466eb7454d39e167f71aa35e0cedde11e668e6f
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns

@@ -7,7 +7,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: '[::]:8080'\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    kubeconfig: /etc/mcdns/host/kubeconfig\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\nlog:\n  format: json\n  level: info\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    kubeconfig: /etc/mcdns/host/kubeconfig\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:
@@ -86,7 +86,7 @@ patches:
       {
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
-        "value": "98c254f2efb424a16961bef518148575474e2ccef4590020170adc2370fcb646"
+        "value": "e5b8f410f2f2f1cff042fb533313ac06c8fa11ac5d3e16220a32d1eadd782e0b"
       },
       {
         "op": "replace",

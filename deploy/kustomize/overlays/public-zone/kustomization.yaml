@@ -7,7 +7,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  keys:\n  - algorithm: hmac-sha256\n    name: acme\n    secretFile: /etc/mcdns/update-keys/acme\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\n  rateLimit:\n    responsesPerSecond: 200\n  zones:\n  - apex: example.com\n    dnssec:\n      enabled: true\n    update:\n    - key: acme\n      names:\n      - _acme-challenge.*\n      types:\n      - TXT\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nserve:\n  keys:\n  - algorithm: hmac-sha256\n    name: acme\n    secretFile: /etc/mcdns/update-keys/acme\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\n  rateLimit:\n    responsesPerSecond: 200\n  zones:\n  - apex: example.com\n    dnssec:\n      enabled: true\n    update:\n    - key: acme\n      names:\n      - _acme-challenge.*\n      types:\n      - TXT\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:

@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 709edf65f4a89a0648e953d70da26edc61f5f320b55cfeb33860fa7c4105d128
+        checksum/settings: 08d044c66b82a00ce6364d310013f2b90d639b2908f1dabbdb30ce9cfcce61ba
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: pinned-settings
       labels:
         app.kubernetes.io/instance: mcdns

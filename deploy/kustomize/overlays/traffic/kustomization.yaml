@@ -53,7 +53,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  listen: '[::]:8080'\nclients:\n  geoipDatabase: /etc/mcdns/geoip/GeoLite2-City.mmdb\n  networks:\n  - cidr: 10.1.0.0/16\n    cluster: ohio-1\n  regions:\n    berlin:\n      latitude: 52.5\n      longitude: 13.4\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nprobes:\n  allowedPorts:\n  - 80\n  - 443\n  - 8000-8999\n  ca: /etc/mcdns/peer-ca/ca.crt\n  certificate: /etc/mcdns/peer-tls/tls.crt\n  key: /etc/mcdns/peer-tls/tls.key\n  listen: '[::]:8444'\n  peers:\n  - https://mcdns.tokyo.example:8443\n  - https://mcdns.dublin.example:8443\n  tokenFile: /etc/mcdns/peer-token/token\n  vantagePoint: ohio\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\nclients:\n  geoipDatabase: /etc/mcdns/geoip/GeoLite2-City.mmdb\n  networks:\n  - cidr: 10.1.0.0/16\n    cluster: ohio-1\n  regions:\n    berlin:\n      latitude: 52.5\n      longitude: 13.4\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\nprobes:\n  allowedPorts:\n  - 80\n  - 443\n  - 8000-8999\n  ca: /etc/mcdns/peer-ca/ca.crt\n  certificate: /etc/mcdns/peer-tls/tls.crt\n  key: /etc/mcdns/peer-tls/tls.key\n  listen: '[::]:8444'\n  peers:\n  - https://mcdns.tokyo.example:8443\n  - https://mcdns.dublin.example:8443\n  tokenFile: /etc/mcdns/peer-token/token\n  vantagePoint: ohio\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:
@@ -65,7 +65,7 @@ patches:
       {
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
-        "value": "b624d93346be05f99ab2f5edbceebb743f03ad716406e573b42143c668ff6579"
+        "value": "2d1197521a0f3b80fccbfec3a271b6482443ae19966b5d260e6774535395e03a"
       },
       {
         "op": "replace",
