@@ -22,7 +22,10 @@ pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &Omi
             .filter(|_| !cuts.delegations_only);
         for name in names.into_iter().flatten() {
             let notices = match name.fit(publisher.capabilities()) {
-                Ok(mut fitted) => limits.apply(&mut fitted),
+                Ok(mut fitted) => {
+                    limits.displace_private_addresses(&mut fitted);
+                    limits.raise_ttls(&mut fitted).into_iter().chain(limits.private_address_notice(&fitted)).collect()
+                }
                 Err(why) => vec![Notice::Unsupported(why.0)],
             };
             found.insert(name.wanted.owner, notices);

@@ -52,6 +52,7 @@ use crate::{
     lease::{ZoneLease, record_name},
     notices::{Notice, NoticesByName},
     ownership::parse_labels,
+    private_addresses::Displaced,
     records::is_in_any_zone,
 };
 
@@ -91,6 +92,8 @@ pub(crate) struct DesiredRecords {
     omissions: BTreeMap<OwnerName, Vec<Omission>>,
     /// The frozen names whose published targets can all serve.
     frozen: BTreeSet<OwnerName>,
+    /// The private targets that public ones have displaced at each name.
+    displaced: BTreeMap<OwnerName, Displaced>,
     /// False if the source does not have the zone.
     pub(crate) zone_known: bool,
     /// Why names have changed, from [`ZoneConfig::pending_causes`].
@@ -188,7 +191,7 @@ impl<'a> Draft<'a> {
             let fit = |part: &RoutedName| part.fit(zone.publisher.capabilities());
             let (fitted, omissions) = name.largest_part(current.names.get(&owner), fit);
             let mut fitted = fitted.unwrap_or_else(|| name.filtered(|_| false));
-            let mut notices = limits.apply(&mut fitted);
+            let mut notices = Vec::from_iter(limits.raise_ttls(&mut fitted));
             notices.extend(notice.filter(|_| !fitted.is_empty()));
             desired.notices.extend((!notices.is_empty()).then(|| (owner.clone(), notices)));
             if !fitted.is_empty() || fitted.wanted.unsettled.is_some() || !omissions.is_empty() {
@@ -251,6 +254,15 @@ impl DesiredRecords {
         if !omissions.is_empty() {
             self.omissions.entry(owner.clone()).or_default().extend(omissions);
         }
+    }
+
+    /// The names whose change only removes displaced private targets. It looks like a failover, but is routine.
+    pub(crate) fn routine_names(&self, plan: &Plan) -> BTreeSet<OwnerName> {
+        let routine = plan
+            .changes
+            .iter()
+            .filter(|change| self.displaced.get(change.owner()).is_some_and(|displaced| displaced.explains(change)));
+        routine.map(|change| change.owner().clone()).collect_btree()
     }
 
     /// Whether the plan shows that the provider has the desired addresses at the planned names.

@@ -1,6 +1,6 @@
 //! Shared fixtures for unit tests: an offline publisher, sample changes and zone state.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
@@ -106,7 +106,7 @@ impl Parts {
         let (zone, plan, quarantine) = (config(), plan(changes), Quarantine::default());
         let (mut cache, mut scheduler) = (ProviderCache::default(), Scheduler::new());
         cache.replace(CurrentZone::new(plan.changes.iter().filter_map(Change::before).cloned()));
-        scheduler.enqueue(&zone, &quarantine, &plan, &Scope::Zone, |_| "".into());
+        scheduler.enqueue(&zone, &quarantine, &plan, &Scope::Zone, &BTreeSet::new(), |_| "".into());
         (Self { zone, cache, quarantine, plan }, scheduler)
     }
 

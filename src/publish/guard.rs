@@ -41,6 +41,8 @@ pub struct HeldTeams {
 /// A plan that the guard has checked. Its deletions count towards the threshold only after `DeletionGuard::accept`.
 pub(crate) struct Verdict {
     pub(crate) plan: Plan,
+    /// The names whose changes are routine, although they lose a target.
+    pub(crate) routine: BTreeSet<OwnerName>,
     rule: Guard,
     held_causes: Vec<(OwnerName, Cause)>,
     checked_at: Timestamp,
@@ -179,7 +181,8 @@ impl DeletionGuard {
                 held_causes.push((owner.clone(), cause));
             }
         }
-        Verdict { plan, rule, held_causes, checked_at: now }
+        let routine = desired.routine_names(&plan);
+        Verdict { plan, routine, rule, held_causes, checked_at: now }
     }
 
     /// Counts the deletions of a plan that has been queued, and records its holds.

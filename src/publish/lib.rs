@@ -42,6 +42,7 @@ mod lookups;
 mod notices;
 pub mod ownership;
 mod pause;
+mod private_addresses;
 mod publisher;
 mod publishing;
 mod quarantine;

@@ -1,14 +1,15 @@
 //! The limits of a zone at a provider, such as its minimum TTL, to which records are adapted before they are written.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
-use mcdns_dns::{OwnerName, Rrset, Ttl, rdata_address};
-use mcdns_model::{
-    check::{Finding, Reason},
-    view::is_private,
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::check::{Finding, Reason};
+
+use crate::{
+    RoutedName,
+    notices::Notice,
+    private_addresses::{Displaced, first_private_address},
 };
-
-use crate::{RoutedName, notices::Notice};
 
 /// The limits of one zone, in addition to the publisher's [`Capabilities`](crate::Capabilities).
 #[derive(Debug, Clone, Copy, Default)]
@@ -28,17 +29,29 @@ pub struct ZoneLimits {
 }
 
 impl ZoneLimits {
-    /// Adapts a name to the limits, and returns its conflicts with them.
-    pub(crate) fn apply(self, name: &mut RoutedName) -> Vec<Notice> {
-        let (mut is_raised, mut private) = (false, None);
+    /// Raises the TTLs of a name to the minimum. Returns a notice if one was lower.
+    pub(crate) fn raise_ttls(self, name: &mut RoutedName) -> Option<Notice> {
+        let mut is_raised = false;
         for rrset in name.wanted.rrsets.iter_mut().chain(name.routed.iter_mut().map(|set| &mut set.rrset)) {
             is_raised |= rrset.ttl < self.min_ttl;
             rrset.ttl = rrset.ttl.max(self.min_ttl);
-            private = private.or_else(|| private_address(rrset));
         }
         name.wanted.ttl = name.wanted.ttl.max(self.min_ttl);
-        let private = private.filter(|_| self.is_private == Some(false)).map(Notice::PrivateAddress);
-        is_raised.then_some(Notice::TtlRaised(self.min_ttl)).into_iter().chain(private).collect()
+        is_raised.then_some(Notice::TtlRaised(self.min_ttl))
+    }
+
+    /// In a public zone, removes the private addresses that public ones displace, unless a view has chosen them.
+    pub(crate) fn displace_private_addresses(self, name: &mut RoutedName) -> Displaced {
+        if self.is_private == Some(false) && !name.is_from_view {
+            Displaced::remove_from(name)
+        } else {
+            Displaced::default()
+        }
+    }
+
+    /// Returns a notice if the zone is public, and the name leads to a private address.
+    pub(crate) fn private_address_notice(self, name: &RoutedName) -> Option<Notice> {
+        if self.is_private == Some(false) { first_private_address(name).map(Notice::PrivateAddress) } else { None }
     }
 }
 
@@ -48,11 +61,4 @@ pub fn zone_without_domain(publisher: &str, apex: &OwnerName) -> Finding {
         format!("publisher {publisher} has the zone {apex}, but no Domain does, so nothing is published there");
     Finding::new(Reason::ZoneWithoutDomain, message)
         .help("create a Domain for that zone, or correct `zones` of the publisher")
-}
-
-/// The first private address in an RRset. Loopback addresses are ignored, because they are only ever published on
-/// purpose.
-fn private_address(rrset: &Rrset) -> Option<IpAddr> {
-    let mut addresses = rrset.data().iter().filter_map(|data| rdata_address(rrset.record_type, data));
-    addresses.find(|address| is_private(*address) && !address.is_loopback())
 }

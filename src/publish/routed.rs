@@ -29,6 +29,8 @@ pub struct RoutedName {
     pub policy: Option<Arc<NamePolicy>>,
     /// The provider annotations of external-dns. Only an [`AnnotationRouter`](crate::AnnotationRouter) gets them.
     pub annotations: Option<Arc<NameAnnotations>>,
+    /// Whether a split-horizon view has selected the addresses.
+    pub is_from_view: bool,
 }
 
 /// A name in a provider's form.
@@ -42,7 +44,7 @@ pub struct Translation {
 
 impl From<WantedName> for RoutedName {
     fn from(wanted: WantedName) -> Self {
-        Self { wanted, routed: Vec::new(), policy: None, annotations: None }
+        Self { wanted, routed: Vec::new(), policy: None, annotations: None, is_from_view: false }
     }
 }
 
@@ -155,6 +157,7 @@ impl RoutedName {
             routed: self.routed.clone(),
             policy: self.policy.clone(),
             annotations: self.annotations.clone(),
+            is_from_view: self.is_from_view,
         })
     }
 

@@ -132,13 +132,15 @@ impl Scheduler {
         self.queue = Queue::default();
     }
 
-    /// Replaces the queued changes within the scope by those of a plan that has passed the deletion guard.
+    /// Replaces the queued changes within the scope by those of a plan that has passed the deletion guard. The changes
+    /// of the `routine` names get the lowest urgency.
     pub(crate) fn enqueue(
         &mut self,
         zone: &ZoneConfig,
         quarantine: &Quarantine,
         plan: &Plan,
         scope: &Scope,
+        routine: &BTreeSet<OwnerName>,
         lane_of: impl Fn(&OwnerName) -> Lane,
     ) {
         let changed: HashSet<&OwnerName> = plan.changes.iter().map(Change::owner).collect();
@@ -157,7 +159,8 @@ impl Scheduler {
         for (change, urgency) in plan.changes.iter().zip(urgencies(&zone.apex, &plan.changes)) {
             // A change that the provider has refused before gets the lowest urgency. It will probably be refused again,
             // and must not delay a new failover.
-            let urgency = if quarantine.contains(change) { Urgency::Routine } else { urgency };
+            let is_routine = quarantine.contains(change) || routine.contains(change.owner());
+            let urgency = if is_routine { Urgency::Routine } else { urgency };
             let cost = zone.publisher.cost(&zone.apex, change).into();
             self.queue.push(change.clone(), urgency, lane_of(change.owner()), cost);
         }
@@ -425,8 +428,14 @@ mod tests {
         let (parts, mut scheduler) = Parts::with_queue((0..120).map(|index| create(&format!("n{index}"))));
         let scope = Scope::Names([name("www")].into());
         let sizes = [(); 10].map(|()| {
-            scheduler
-                .enqueue(&parts.zone, &Quarantine::default(), &plan([failover("www")]), &scope, |_| Lane::default());
+            scheduler.enqueue(
+                &parts.zone,
+                &Quarantine::default(),
+                &plan([failover("www")]),
+                &scope,
+                &BTreeSet::new(),
+                |_| Lane::default(),
+            );
             let batch = scheduler.pick_batch(parts.state(), None);
             scheduler.record_progress(&batch, &Applied::default(), false, Duration::ZERO);
             batch.len()
@@ -439,7 +448,9 @@ mod tests {
         let (parts, mut scheduler) = Parts::with_queue([]);
         let mut enqueue = |lane: &str, changes: Vec<Change>| {
             let scope = Scope::Names(changes.iter().map(|change| change.owner().clone()).collect());
-            scheduler.enqueue(&parts.zone, &Quarantine::default(), &plan(changes), &scope, |_| lane.into());
+            scheduler.enqueue(&parts.zone, &Quarantine::default(), &plan(changes), &scope, &BTreeSet::new(), |_| {
+                lane.into()
+            });
         };
         enqueue("ci", (0..2500).map(|index| failover(&format!("n{index}"))).collect());
         enqueue("shop", vec![failover("www")]);

@@ -67,6 +67,7 @@ impl NamesToPublish<'_> {
 
     fn with_routing(self, names: Vec<WantedName>) -> Vec<RoutedName> {
         let mut policies = self.0.name_policies(&names);
+        let is_from_view = self.0.view().is_some();
         let with_routing = |wanted: WantedName| {
             // The routed sets at a delegation or its glue belong to the zone below.
             let is_delegation = wanted.infrastructure == Some(Infrastructure::Delegation);
@@ -76,7 +77,7 @@ impl NamesToPublish<'_> {
             }
             let policy = policies.remove(&wanted.owner).map(Arc::new);
             let annotations = if wanted.record.is_some() { self.0.annotations_at(&wanted.owner) } else { None };
-            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new) }
+            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new), is_from_view }
         };
         names.into_iter().map(with_routing).collect()
     }

@@ -332,6 +332,13 @@ async fn private_addresses_of_differing_targets_stay_out_of_a_public_zone(
 }
 
 #[tokio::test]
+async fn a_public_address_displaces_the_private_ones_of_its_set() {
+    let mut clusters =
+        Clusters::of(&[&weighted("10.0.0.1,52.0.0.1", "blue", 1), &weighted("10.0.0.2,52.0.0.2", "green", 1)]);
+    assert_eq!(Zone::new().settle(&mut clusters).await, "A:blue=1 52.0.0.1, A:green=1 52.0.0.2");
+}
+
+#[tokio::test]
 async fn one_identifier_with_different_annotations_is_a_mistake() {
     let mut zone = Zone::new();
     let mut clusters = Clusters::of(&[&weighted("52.0.0.1", "blue", 1)]);

@@ -12,6 +12,7 @@ mod lease;
 mod levels;
 mod outages;
 mod policies;
+mod private_addresses;
 mod quotas;
 mod records;
 mod refusals;

@@ -475,7 +475,7 @@ async fn target_health_can_be_off_for_one_name(
 
 #[tokio::test]
 async fn a_private_address_in_a_public_zone_is_reported_while_it_lasts() {
-    let federation = Federation::ingress(&["www.example.com"], "a r 52.0.0.1 10.0.0.1");
+    let federation = Federation::ingress(&["www.example.com"], "a r 10.0.0.1");
     let (_fixture, mut writer) = published(&federation, policy(""), &json!({})).await;
     assert!(writer.zone.notices()[0].to_string().contains("www.example.com leads to the private address 10.0.0.1"));
     federation.set_clusters("a r 52.0.0.1");

@@ -17,12 +17,14 @@ use super::{
 };
 use crate::{
     AnnotationRouter, Limitation, RatedLimitation, RoutedName, Translation, Unpublishable,
+    limits::ZoneLimits,
     notices::{Notice, Obstacle},
 };
 
 /// What the translation of each name reads.
 struct Translator<'a> {
     inputs: Inputs<'a>,
+    limits: ZoneLimits,
     oldest_targets: OldestTargets,
     /// The names of workloads that may scale to zero. The provider must not evaluate the target health of their aliases:
     /// an idle load balancer counts as unhealthy, and would never get the request that wakes the workload.
@@ -47,6 +49,7 @@ pub(super) fn translate(inputs: Inputs<'_>, names: Vec<RoutedName>, desired: &mu
         names.iter().filter(may_have_alias).map(|name| name.wanted.owner.clone()).collect_btree();
     let translator = Translator {
         inputs,
+        limits: inputs.zone.publisher.limits(&inputs.zone.apex),
         oldest_targets: OldestTargets::fetch(inputs, &names),
         may_be_idle: if aliases.is_empty() { aliases } else { inputs.source.allowing_no_endpoints(aliases) },
     };
@@ -63,15 +66,19 @@ impl Translator<'_> {
         if let Some((router, annotations)) = router.zip(name.annotations.clone()) {
             self.select_hosted_zone(router, &mut name, &annotations, desired);
         }
+        let displaced = self.limits.displace_private_addresses(&mut name);
+        if !displaced.is_empty() {
+            desired.displaced.insert(owner.clone(), displaced);
+        }
         name.restrict_to(publisher);
         let mut translated = self.translate(&name);
         if let Some(first) = &translated.translation
             && let Some(target) = self.oldest_targets.apply(&mut name.wanted, &first.group)
         {
             translated = self.translate(&RoutedName { annotations: None, ..name.clone() });
-            let notices = desired.notices.entry(owner.clone()).or_default();
-            notices.retain(|notice| !matches!(notice, Notice::PrivateAddress(_)));
-            notices.push(Notice::OldestTarget(target));
+            desired.notice(&owner, Notice::OldestTarget(target));
+        } else if let Some(notice) = self.limits.private_address_notice(&name) {
+            desired.notice(&owner, notice);
         }
         let has_weights_for_roles = self.adapt_health_evaluation(&name, &mut translated);
 

@@ -137,7 +137,7 @@ impl PublishedZone {
             Ok(Some((verdict, scope))) => {
                 let unchecked = self.config.names_missing_checks(&verdict.plan.changes);
                 let undelayed = self.delay_deletions(source, &verdict.plan, &scope, now);
-                self.enqueue(source, undelayed.as_ref().unwrap_or(&verdict.plan), &scope);
+                self.enqueue(source, undelayed.as_ref().unwrap_or(&verdict.plan), &scope, &verdict.routine);
                 self.guard.accept(verdict, &scope);
                 // A change that waits for new health checks may include a failover, so it gets the priority of its
                 // interim change.
@@ -251,7 +251,7 @@ impl PublishedZone {
         delayed.filter(plan, scope, &names, until, now)
     }
 
-    fn enqueue(&mut self, source: &dyn WantedSource, plan: &Plan, scope: &Scope) {
+    fn enqueue(&mut self, source: &dyn WantedSource, plan: &Plan, scope: &Scope, routine: &BTreeSet<OwnerName>) {
         let owners: Vec<OwnerName> = plan.changes.iter().map(|change| change.owner().clone()).collect();
         let namespaces = if owners.is_empty() { BTreeMap::new() } else { source.namespaces(owners) };
         // The source no longer knows a deleted name, so its namespace is taken from the cause of the deletion.
@@ -259,7 +259,7 @@ impl PublishedZone {
             let of_cause = || self.guard.cause(owner).object().map(|object| &object.namespace);
             namespaces.get(owner).or_else(of_cause).cloned().unwrap_or_default()
         };
-        self.scheduler.enqueue(&self.config, &self.quarantine, plan, scope, lane_of);
+        self.scheduler.enqueue(&self.config, &self.quarantine, plan, scope, routine, lane_of);
         self.quarantine.record_plan(plan, scope);
     }
 
@@ -296,6 +296,7 @@ impl PublishedZone {
         now: Timestamp,
     ) -> Result<Option<BTreeSet<OwnerName>>, PublishError> {
         let verdict = self.preview_verdict(&read, source, now).await?;
+        let routine = verdict.routine.clone();
         let Some(approval) = verdict.approve(checksum, force) else { return Ok(None) };
         let plan = &approval.plan;
         if self.config.is_dry_run {
@@ -306,7 +307,7 @@ impl PublishedZone {
         self.trim();
         self.cache.index_referrers(&plan.changes);
         let scope = Scope::Names(plan.changes.iter().map(|change| change.owner().clone()).collect_btree());
-        self.enqueue(source, plan, &scope);
+        self.enqueue(source, plan, &scope, &routine);
         self.guard.accept_approved(approval, &scope);
         // The first batch may be delayed, so its changes must be checked again before they are sent.
         self.scheduler.expire_plans();

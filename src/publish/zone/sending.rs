@@ -325,10 +325,12 @@ impl PublishedZone {
         if names.is_empty() {
             return false;
         }
-        let Ok((plan, _)) = self.draft(source, Some(&names.into_keys().collect_btree()), current).await else {
+        let Ok((plan, desired)) = self.draft(source, Some(&names.into_keys().collect_btree()), current).await else {
             return false;
         };
-        urgencies(&self.config.apex, &plan.changes).into_iter().any(|urgency| urgency != Urgency::Routine)
+        let routine = desired.routine_names(&plan);
+        let mut ranked = plan.changes.iter().zip(urgencies(&self.config.apex, &plan.changes));
+        ranked.any(|(change, urgency)| urgency != Urgency::Routine && !routine.contains(change.owner()))
     }
 
     /// Retries refused changes that affect several record types, one type at a time, so that a refused type does not
