@@ -7,7 +7,7 @@ use mcdns_dns::{OwnerName, RecordType, Ttl};
 
 use crate::{
     key::strip,
-    lookup::{LookupScope, Service, Services, exists, services},
+    lookup::{LookupScope, Service, Services, aliases, exists, services},
     store::{Host, HostType, Keys, ParsedService},
     zone::SkyDnsZone,
 };
@@ -25,10 +25,10 @@ const MIN_SRV_RDATA: usize = 7;
 /// Weight of a service that does not set one.
 const DEFAULT_WEIGHT: i64 = 100;
 
-/// The name does not exist.
-struct NameError;
+/// A lookup has found no keys. The name may still have some for another type.
+struct NoKeys;
 
-type LookupResult = Result<(), NameError>;
+type LookupResult = Result<(), NoKeys>;
 
 /// Builds the answer to one query.
 struct AnswerBuilder<'a, 'r> {
@@ -76,27 +76,28 @@ pub(crate) fn answer(
             Ok(())
         }
         RecordType::NS if name == zone.names().apex.as_wire() => builder.name_servers(part),
-        _ => builder.check_exists(name),
+        // SkyDNS cannot store any other type.
+        _ => Err(NoKeys),
     };
+    if found.is_err() {
+        // NXDOMAIN denies all types (RFC 8020 section 2).
+        return if builder.has_name(name) { Verdict::NoData } else { Verdict::NxDomain };
+    }
     let unreadable = builder.unreadable;
-    match found {
-        Err(NameError) => Verdict::NxDomain,
-        Ok(()) if records.mark(part) != start => Verdict::Positive,
-        Ok(()) if unreadable => Verdict::Failure,
+    if records.mark(part) != start {
+        Verdict::Positive
+    } else if unreadable {
+        Verdict::Failure
+    } else {
         // The number of keys that one query may visit is limited. Even if that limit ended the search early, answer
         // NODATA: after SERVFAIL, the client would retry at the same cost.
-        Ok(()) => Verdict::NoData,
+        Verdict::NoData
     }
 }
 
 impl<'a> AnswerBuilder<'a, '_> {
-    fn services(
-        &mut self,
-        name: &[u8],
-        record_type: RecordType,
-        scope: LookupScope,
-    ) -> Result<Services<'a>, NameError> {
-        let services = services(self.keys, name, record_type, scope, self.records).ok_or(NameError)?;
+    fn services(&mut self, name: &[u8], record_type: RecordType, scope: LookupScope) -> Result<Services<'a>, NoKeys> {
+        let services = services(self.keys, name, record_type, scope, self.records).ok_or(NoKeys)?;
         self.unreadable |= services.unreadable;
         Ok(services)
     }
@@ -105,11 +106,9 @@ impl<'a> AnswerBuilder<'a, '_> {
         service.ttl(self.keys, self.zone.limits(), self.now)
     }
 
-    /// Handles a query type that SkyDNS cannot store: the answer is NODATA if the name exists, and otherwise NXDOMAIN.
-    fn check_exists(&mut self, name: &[u8]) -> LookupResult {
-        let names = self.zone.names();
-        let apex_match = name == names.apex.as_wire() && exists(self.keys, names.apex_dns.as_wire());
-        if apex_match || exists(self.keys, name) { Ok(()) } else { Err(NameError) }
+    /// Whether a name exists, for any type. The apex always does, because it has the SOA record.
+    fn has_name(&self, name: &[u8]) -> bool {
+        name == self.zone.names().apex.as_wire() || exists(self.keys, name)
     }
 
     /// Adds A or AAAA records, and the CNAMEs that lead to them. `chain` has the CNAME targets followed so far.
@@ -203,15 +202,33 @@ impl<'a> AnswerBuilder<'a, '_> {
         }
     }
 
+    /// Adds the CNAME of the name's own key or, without such a key, that of a key below it.
     fn alias(&mut self, name: &[u8], part: Part) -> LookupResult {
-        let mut services = self.services(name, RecordType::CNAME, LookupScope::Exact)?;
-        if let Some(service) = services.next(self.records)
+        let service = match self.services(name, RecordType::CNAME, LookupScope::Exact) {
+            Ok(mut services) => services.next(self.records),
+            Err(NoKeys) => Some(self.alias_below(name).ok_or(NoKeys)?),
+        };
+        if let Some(service) = service
             && let Host::Name(target) = &service.entry.host
         {
             let ttl = self.ttl(&service);
             self.records.push(part, name, RecordType::CNAME, ttl, |out| out.extend_from_slice(target.as_wire()));
         }
         Ok(())
+    }
+
+    /// Finds an alias that `targetstrip` assigns to the name, as external-dns writes it. Any other alias below the name
+    /// belongs to a subdomain.
+    fn alias_below(&mut self, name: &[u8]) -> Option<Service<'a>> {
+        let mut services = aliases(self.keys, name, self.records)?;
+        while let Some(service) = services.next(self.records) {
+            let ParsedService { host, target: owner, .. } = service.entry;
+            let is_own = owner.as_ref().is_some_and(|owner| owner.as_wire() == name);
+            if is_own && matches!(host, Host::Name(target) if !is_at_or_below(target, name)) {
+                return Some(service);
+            }
+        }
+        None
     }
 
     fn ptr_records(&mut self, name: &[u8], part: Part) -> LookupResult {
@@ -274,7 +291,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Collects the services for an SRV answer, whose weights depend on each other. Stops when the answer would be
     /// full.
-    fn srv_services(&mut self, name: &[u8]) -> Result<Vec<Service<'a>>, NameError> {
+    fn srv_services(&mut self, name: &[u8]) -> Result<Vec<Service<'a>>, NoKeys> {
         let mut services = self.services(name, RecordType::SRV, LookupScope::Below)?;
         let most = self.records.most(MIN_SRV_RDATA);
         let (mut list, mut targets, mut count) = (Vec::new(), Seen::default(), 0);

@@ -20,6 +20,8 @@
 //!   not an address.
 //! * A record occurs only once in an answer (RFC 2181 section 5), names are compared without regard to case, and a host
 //!   that is not a valid name yields no record.
+//! * A name that exists for one type gets NXDOMAIN for no other. A query for the type CNAME also finds an alias below
+//!   the name's key, if `targetstrip` assigns it to the name.
 //! * The serial of the SOA changes with the content, not with the time of day.
 //! * If the prefix has several parts, names made from keys still have the right labels.
 //! * A name whose alias leads out of the zone is answered with the alias and the answers of other zones of this server;

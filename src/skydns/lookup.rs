@@ -89,6 +89,12 @@ pub(crate) fn services<'a>(
     Some(Services { walk, wanted, group_filter: group_filter.unwrap_or(GroupFilter::All), unreadable })
 }
 
+/// The aliases among the services that answer address queries for a name.
+pub(crate) fn aliases<'a>(keys: &'a Keys, name: &[u8], records: &mut Records) -> Option<Services<'a>> {
+    let services = services(keys, name, RecordType::A, LookupScope::Below, records)?;
+    Some(Services { wanted: Kinds::ALIAS, ..services })
+}
+
 /// True if the name has anything at or below it.
 pub(crate) fn exists(keys: &Keys, name: &[u8]) -> bool {
     Walk::new(keys, name, LookupScope::Below).is_some()

@@ -12,7 +12,7 @@ mod served;
 use std::env;
 
 pub use coredns::CoreDns;
-pub use query::{Answer, Asked, ask};
+pub use query::{Answer, Asked, ask, is_wrong_denial};
 pub use served::Served;
 pub use support::process::TIMEOUT as PATIENCE;
 

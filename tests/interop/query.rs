@@ -8,7 +8,7 @@ use std::{
 };
 
 use hickory_proto::{
-    op::{Message, MessageType, OpCode, Query},
+    op::{Message, MessageType, OpCode, Query, ResponseCode},
     rr::{Name, Record, RecordType},
 };
 
@@ -36,6 +36,17 @@ pub struct Answer {
     pub authority: BTreeMap<String, u32>,
     /// The same.
     pub additional: BTreeMap<String, u32>,
+}
+
+/// Whether CoreDNS has denied a name that exists, and mcdns has not. A name exists if it is the apex of one of `zones`,
+/// or if CoreDNS does not deny it for the type TXT.
+pub fn is_wrong_denial(coredns: SocketAddr, zones: &[&str], name: &str, theirs: &Answer, ours: &Answer) -> bool {
+    let (denied, found) = (ResponseCode::NXDomain.to_string(), ResponseCode::NoError.to_string());
+    if theirs.rcode != denied || ours.rcode != found {
+        return false;
+    }
+    let is_apex = zones.iter().any(|apex| apex.eq_ignore_ascii_case(name));
+    is_apex || ask(coredns, name, RecordType::TXT).is_ok_and(|answer| answer.rcode != denied)
 }
 
 /// Asks a server over TCP.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hickory_proto::rr::RecordType;
-use interop::{Answer, Asked, CoreDns, Served, ask, queries};
+use interop::{Asked, CoreDns, Served, ask, is_wrong_denial, queries};
 use support::{etcd::Etcd, random::Rng};
 
 const ZONES: [&str; 3] = ["example.org", "sub.example.org", "in-addr.arpa"];
@@ -150,7 +150,8 @@ async fn random_questions_to_random_keys_are_answered_as_coredns_answers_them() 
             let [theirs, ours] = [coredns.address(), mcdns.address()].map(|server| {
                 ask(server, &question.name, question.record_type).unwrap_or_else(|error| panic!("{question}: {error}"))
             });
-            assert!(same(&theirs, &ours), "{question}\nCoreDNS {theirs:#?}\nmcdns {ours:#?}\n{store:#?}");
+            let agrees = theirs == ours || is_wrong_denial(coredns.address(), &ZONES, &question.name, &theirs, &ours);
+            assert!(agrees, "{question}\nCoreDNS {theirs:#?}\nmcdns {ours:#?}\n{store:#?}");
             let kind = if ours.answer.is_empty() { "without an answer" } else { "with an answer" };
             *outcomes.entry(format!("{}, {kind}", ours.rcode)).or_default() += 1;
             asked += 1;
@@ -161,9 +162,4 @@ async fn random_questions_to_random_keys_are_answered_as_coredns_answers_them() 
         outcomes.iter().any(|(kind, count)| kind.ends_with("with an answer") && *count > total / 5),
         "{outcomes:?}"
     );
-}
-
-/// Where one bad value spoils its neighbours, or a message would have something twice, mcdns does the better thing.
-fn same(theirs: &Answer, ours: &Answer) -> bool {
-    theirs == ours
 }

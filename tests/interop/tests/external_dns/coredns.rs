@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hickory_proto::rr::RecordType;
-use interop::{Asked, CoreDns, Served, ask, queries};
+use interop::{Asked, CoreDns, Served, ask, is_wrong_denial, queries};
 use support::random::Rng;
 use support::{
     etcd::Etcd,
@@ -143,7 +143,8 @@ async fn keys_of_external_dns_are_answered_as_coredns_answers_them() {
             let [theirs, ours] = [coredns.address(), mcdns.address()].map(|server| {
                 ask(server, &question.name, question.record_type).unwrap_or_else(|error| panic!("{question}: {error}"))
             });
-            assert_eq!(theirs, ours, "{question}: CoreDNS on the left, mcdns on the right\n{keys:#?}");
+            let agrees = theirs == ours || is_wrong_denial(coredns.address(), &ZONES, &question.name, &theirs, &ours);
+            assert!(agrees, "{question}\nCoreDNS {theirs:#?}\nmcdns {ours:#?}\n{keys:#?}");
             let kind = if ours.answer.is_empty() { "nothing" } else { "an answer" };
             *outcomes.entry(format!("{} {kind}", question.record_type)).or_default() += 1;
             if ours.answer.keys().any(|record| record.contains(" CNAME ")) {
