@@ -17,7 +17,9 @@ use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt as _},
+    net::TcpStream,
     task::spawn_blocking,
+    time::Instant,
 };
 
 use crate::{
@@ -30,6 +32,7 @@ use crate::{
 };
 
 const USER_AGENT: &str = concat!("mcdns/", env!("CARGO_PKG_VERSION"));
+const HTTPS_PORT: u16 = 443;
 
 /// What all probes share.
 pub(crate) struct Client {
@@ -49,6 +52,13 @@ pub(crate) struct Target {
     probe: Probe,
     authority: Authority,
     tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
+}
+
+/// The response to the first request of a probe, if it is as expected.
+enum Reply {
+    Final,
+    /// A request without TLS was redirected to this HTTPS location on the same host.
+    HttpsRedirect(Uri),
 }
 
 impl Client {
@@ -109,58 +119,94 @@ impl Client {
         Ok(config)
     }
 
-    /// Probes once, on a new connection. In a server, the caller holds a permit of `connections`.
+    /// Probes once, on one new connection at a time. In a server, the caller holds a permit of `connections`.
     pub(crate) async fn probe(&self, target: &Target) -> Outcome {
-        let attempt = pin!(async {
-            let address = target.probe.socket_address();
-            let stream = connection::connect(*self.redirects.get(&address).unwrap_or(&address)).await?;
-            match &target.tls {
-                None => self.ask(stream, target).await,
-                // Boxed, because the state of TLS is several times that of a plain probe.
-                Some((config, name)) => {
-                    let has_ca = target.probe.check.ca.is_some();
-                    let unknown_issuer = if has_ca { tls::UNKNOWN_ISSUER } else { tls::UNKNOWN_TO_SYSTEM };
-                    Box::pin(async {
-                        self.ask(tls::connect(config, name, stream, unknown_issuer).await?, target).await
-                    })
-                    .await
-                }
-            }
-        });
-        time_limit::within(target.probe.check.timeout, attempt).await.unwrap_or(Err(Failure::TIMEOUT))
+        let check = &target.probe.check;
+        let started = Instant::now();
+        let reply = time_limit::within(check.timeout, pin!(self.connect_and_ask(target))).await;
+        let Reply::HttpsRedirect(location) = reply.unwrap_or(Err(Failure::TIMEOUT))? else { return Ok(Pass::Plain) };
+        let time_left = check.timeout.saturating_sub(started.elapsed());
+        let mut following = Box::pin(self.follow(target, &location));
+        // Only a status fails the second request, because this server may be unable to reach the HTTPS port. A status
+        // below 400 always passes, because `expectedStatuses` may list only that of the redirect.
+        match time_limit::within(time_left, following.as_mut()).await.flatten() {
+            Some(status) if status < 400 || is_expected(check, status) => Ok(Pass::Plain),
+            Some(status) => Err(Failure::HttpStatus(status)),
+            None => Ok(Pass::HttpsRedirect),
+        }
     }
 
-    async fn ask(&self, mut stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Outcome {
+    async fn connect(&self, address: SocketAddr) -> Result<TcpStream, Failure> {
+        connection::connect(*self.redirects.get(&address).unwrap_or(&address)).await
+    }
+
+    async fn connect_and_ask(&self, target: &Target) -> Result<Reply, Failure> {
+        let stream = self.connect(target.probe.socket_address()).await?;
+        match &target.tls {
+            None => self.ask(stream, target).await,
+            // Boxed, because the state of TLS is several times that of a plain probe.
+            Some((config, name)) => {
+                let has_ca = target.probe.check.ca.is_some();
+                let unknown_issuer = if has_ca { tls::UNKNOWN_ISSUER } else { tls::UNKNOWN_TO_SYSTEM };
+                Box::pin(async { self.ask(tls::connect(config, name, stream, unknown_issuer).await?, target).await })
+                    .await
+            }
+        }
+    }
+
+    async fn ask(&self, mut stream: impl AsyncRead + AsyncWrite + Unpin, target: &Target) -> Result<Reply, Failure> {
         let check = &target.probe.check;
         match check.protocol {
-            Protocol::Tcp => Ok(Pass::Plain),
+            Protocol::Tcp => Ok(Reply::Final),
             Protocol::Grpc => {
                 let request = Request::builder().header(header::USER_AGENT, &self.user_agent);
                 let scheme = if check.tls { "https" } else { "http" };
                 let uri = Uri::builder().scheme(scheme).authority(target.authority.clone());
-                Box::pin(grpc::check(stream, request, uri, &check.service)).await
+                Box::pin(grpc::check(stream, request, uri, &check.service)).await?;
+                Ok(Reply::Final)
             }
             Protocol::Http | Protocol::Https => {
                 let path: PathAndQuery =
                     check.path.parse().or(Err(Failure::Local("healthCheck.path is not a valid path")))?;
-                let host = &target.authority;
-                let agent = self.user_agent.to_str().unwrap_or(USER_AGENT);
-                let request =
-                    format!("GET {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n");
-                let Head { status, https_host } = http_status::fetch(&mut stream, request.as_bytes()).await?;
+                let request = self.get_request(&target.authority, &path);
+                let Head { status, https_location } = http_status::fetch(&mut stream, request.as_bytes()).await?;
                 if target.tls.is_some() {
                     // Servers log a missing close_notify as an error.
                     let _ = stream.shutdown().now_or_never();
                 }
-                let is_expected =
-                    check.expected_statuses.iter().any(|(first, last)| (*first..=*last).contains(&status));
-                if !is_expected {
+                if !is_expected(check, status) {
                     return Err(Failure::HttpStatus(status));
                 }
-                let is_upgrade = target.tls.is_none() && https_host.is_some_and(|other| is_same_host(&other, host));
-                Ok(if is_upgrade { Pass::HttpsRedirect } else { Pass::Plain })
+                match https_location {
+                    Some(location) if target.tls.is_none() && is_same_host(&location, &target.authority) => {
+                        Ok(Reply::HttpsRedirect(location))
+                    }
+                    _ => Ok(Reply::Final),
+                }
             }
         }
+    }
+
+    /// Requests the location of a redirect from the probed address, and returns the status; `None` without a response.
+    /// The certificate is not verified, because an HTTP check has no settings for it.
+    async fn follow(&self, target: &Target, location: &Uri) -> Option<u16> {
+        let address = SocketAddr::new(target.probe.address, location.port_u16().unwrap_or(HTTPS_PORT));
+        if self.limits.refusal(address).is_some() {
+            return None;
+        }
+        let name = tls::server_name(target.authority.host())?;
+        let stream = self.connect(address).await.ok()?;
+        let config = self.config(Trust::Anything, "http/1.1").await.ok()?;
+        let mut stream = tls::connect(&config, &name, stream, tls::UNKNOWN_ISSUER).await.ok()?;
+        let request = self.get_request(location.authority()?, location.path_and_query()?);
+        let head = http_status::fetch(&mut stream, request.as_bytes()).await.ok()?;
+        let _ = stream.shutdown().now_or_never();
+        Some(head.status)
+    }
+
+    fn get_request(&self, host: &Authority, path: &PathAndQuery) -> String {
+        let agent = self.user_agent.to_str().unwrap_or(USER_AGENT);
+        format!("GET {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n")
     }
 }
 
@@ -181,7 +227,12 @@ pub async fn attempt_once(check: &Arc<CheckPolicy>, addresses: &[IpAddr], limits
     Err(failures.join("; "))
 }
 
+fn is_expected(check: &CheckPolicy, status: u16) -> bool {
+    check.expected_statuses.iter().any(|(first, last)| (*first..=*last).contains(&status))
+}
+
 /// Ignores ports, case and a final dot.
-fn is_same_host(one: &Authority, other: &Authority) -> bool {
-    one.host().trim_end_matches('.').eq_ignore_ascii_case(other.host().trim_end_matches('.'))
+fn is_same_host(location: &Uri, other: &Authority) -> bool {
+    let other = other.host().trim_end_matches('.');
+    location.host().is_some_and(|host| host.trim_end_matches('.').eq_ignore_ascii_case(other))
 }

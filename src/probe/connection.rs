@@ -29,7 +29,8 @@ pub(crate) type Outcome = Result<Pass, Failure>;
 pub(crate) enum Pass {
     /// Nothing casts doubt on the result.
     Plain,
-    /// A request without TLS was redirected to HTTPS on the same host. A proxy does that without asking its backend.
+    /// A request without TLS was redirected to HTTPS on the same host, and got no response there. A proxy redirects
+    /// without asking its backend.
     HttpsRedirect,
 }
 

@@ -2,10 +2,7 @@
 
 use std::mem::MaybeUninit;
 
-use http::{
-    Uri,
-    uri::{Authority, Scheme},
-};
+use http::{Uri, uri::Scheme};
 use httparse::{ParserConfig, Response, Status};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
@@ -14,8 +11,8 @@ use crate::connection::{Failure, MAX_FIELDS, MAX_HEADER};
 /// What a probe needs from the header of a response.
 pub(crate) struct Head {
     pub(crate) status: u16,
-    /// The host of a redirect to HTTPS. The target has chosen it, so it must not be shown.
-    pub(crate) https_host: Option<Authority>,
+    /// The location of a redirect to HTTPS. The target has chosen it, so it must not be shown.
+    pub(crate) https_location: Option<Uri>,
 }
 
 /// Sends a request, and returns the final response once its header is complete.
@@ -54,21 +51,21 @@ fn parse(bytes: &[u8]) -> Result<Option<(Head, usize)>, Failure> {
     match (parsed, response.code) {
         (Ok(Status::Partial), _) => Ok(None),
         (Ok(Status::Complete(length)), Some(status @ 100..)) if is_framed(&response) => {
-            Ok(Some((Head { status, https_host: https_host(&response) }, length)))
+            Ok(Some((Head { status, https_location: https_location(&response) }, length)))
         }
         (Err(httparse::Error::TooManyHeaders), _) => Err(Failure::LARGE_HEADER),
         _ => Err(Failure::NOT_HTTP),
     }
 }
 
-/// Returns the host that a response redirects to, if the new location uses HTTPS (RFC 9110 section 15.4).
-fn https_host(response: &Response<'_, '_>) -> Option<Authority> {
+/// Returns the location that a response redirects to, if it uses HTTPS (RFC 9110 section 15.4).
+fn https_location(response: &Response<'_, '_>) -> Option<Uri> {
     if !matches!(response.code, Some(301..=303 | 307 | 308)) {
         return None;
     }
     let field = response.headers.iter().find(|one| one.name.eq_ignore_ascii_case("location"))?;
     let location = Uri::try_from(field.value).ok()?;
-    if location.scheme() == Some(&Scheme::HTTPS) { location.into_parts().authority } else { None }
+    (location.scheme() == Some(&Scheme::HTTPS)).then_some(location)
 }
 
 /// Whether a client could tell where the body ends (RFC 9112 section 6.3).

@@ -148,9 +148,9 @@ async fn tcp_passes_if_the_port_is_open() {
 }
 
 #[rstest]
-#[case::same_host(308, Some("shop.example"), "https://shop.example/", Ok(Pass::HttpsRedirect))]
-#[case::other_spelling(301, Some("shop.example:80"), "HTTPS://Shop.Example.:8443/a?b", Ok(Pass::HttpsRedirect))]
-#[case::address(302, None, "https://127.0.0.1", Ok(Pass::HttpsRedirect))]
+#[case::same_host(308, Some("shop.example"), "https://shop.example:PORT/", Ok(Pass::HttpsRedirect))]
+#[case::other_spelling(301, Some("shop.example:80"), "HTTPS://Shop.Example.:PORT/a?b", Ok(Pass::HttpsRedirect))]
+#[case::address(302, None, "https://127.0.0.1:PORT", Ok(Pass::HttpsRedirect))]
 #[case::other_host(302, Some("shop.example"), "https://shop.example.net/", Ok(Pass::Plain))]
 #[case::without_tls(302, Some("shop.example"), "http://shop.example/login", Ok(Pass::Plain))]
 #[case::malformed(302, Some("shop.example"), "https://shop example", Ok(Pass::Plain))]
@@ -163,8 +163,67 @@ async fn http_notices_a_redirect_to_https_on_the_same_host(
     #[case] location: &'static str,
     #[case] outcome: Outcome,
 ) {
+    let closed = reserve();
+    let location = location.replace("PORT", &port(&closed).to_string());
     let port = http(None, move |_| format!("HTTP/1.1 {status} A\r\nlocation: {location}\r\n\r\n"));
     assert_eq!(probe(CheckPolicy { host: host.map(Into::into), ..check(Protocol::Http, port) }).await, outcome);
+}
+
+/// An HTTP check that is redirected to this HTTPS port.
+fn redirected_to(port: u16) -> CheckPolicy {
+    let redirect = move |_: &str| format!("HTTP/1.1 308 Moved\r\nLocation: https://shop.example:{port}/a?b\r\n\r\n");
+    CheckPolicy { host: Some("shop.example".into()), ..check(Protocol::Http, http(None, redirect)) }
+}
+
+#[rstest]
+#[case::healthy("200 OK", (200, 399), Ok(Pass::Plain))]
+#[case::down("503 Unavailable", (200, 399), Err(Failure::HttpStatus(503)))]
+#[case::expected_error("401 Unauthorized", (200, 401), Ok(Pass::Plain))]
+#[case::only_the_redirect_is_expected("200 OK", (308, 308), Ok(Pass::Plain))]
+#[case::no_redirect_is_expected("200 OK", (200, 200), Err(Failure::HttpStatus(308)))]
+#[case::second_redirect("302 Found\r\nLocation: https://shop.example/login", (200, 399), Ok(Pass::Plain))]
+#[case::no_status("nonsense", (200, 399), Ok(Pass::HttpsRedirect))]
+#[tokio::test]
+async fn http_follows_a_redirect_to_https_at_the_same_address(
+    #[case] response: &'static str,
+    #[case] expected: (u16, u16),
+    #[case] outcome: Outcome,
+) {
+    let port = http(Some(&Identity::new()), move |head| {
+        let is_as_redirected = head.starts_with("GET /a?b HTTP/1.1\r\n") && head.contains("host: shop.example:");
+        format!("HTTP/1.1 {}\r\n\r\n", if is_as_redirected { response } else { "404 Not Found" })
+    });
+    assert_eq!(probe(CheckPolicy { expected_statuses: vec![expected], ..redirected_to(port) }).await, outcome);
+}
+
+#[tokio::test]
+async fn a_redirect_without_a_port_leads_to_port_443() {
+    let https = http(Some(&Identity::new()), |_| "HTTP/1.1 503 Unavailable\r\n\r\n".to_owned());
+    let port = http(None, |_| "HTTP/1.1 308 Moved\r\nLocation: https://127.0.0.1\r\n\r\n".to_owned());
+    let mut client = Client::new(ProbeLimits { allow_loopback: true, ..ProbeLimits::default() }, None);
+    client.redirects.insert(([127, 0, 0, 1], 443).into(), ([127, 0, 0, 1], https).into());
+    let target = client.prepare(&key(check(Protocol::Http, port))).await.unwrap();
+    assert_eq!(client.probe(&target).await, Err(Failure::HttpStatus(503)));
+}
+
+#[tokio::test]
+async fn a_redirect_to_a_port_that_is_not_allowed_is_not_followed() {
+    let probe = key(redirected_to(http(Some(&Identity::new()), |_| "HTTP/1.1 503 Unavailable\r\n\r\n".to_owned())));
+    let port = probe.socket_address().port();
+    let client =
+        Client::new(ProbeLimits { allow_loopback: true, ports: vec![port..=port], ..ProbeLimits::default() }, None);
+    assert_eq!(client.probe(&client.prepare(&probe).await.unwrap()).await, Ok(Pass::HttpsRedirect));
+}
+
+#[tokio::test]
+async fn a_timeout_after_a_redirect_is_a_pass() {
+    // The clock is paused once the second connection is open, so it jumps to the timeout.
+    let silent = serve(None, |stream| async move {
+        let _open = stream;
+        tokio::time::pause();
+        pending::<()>().await;
+    });
+    assert_eq!(probe(redirected_to(silent)).await, Ok(Pass::HttpsRedirect));
 }
 
 #[tokio::test]
@@ -177,8 +236,8 @@ async fn a_redirect_within_https_is_a_plain_pass() {
 
 #[tokio::test]
 async fn a_redirect_reaches_the_runtime_as_a_flag() {
-    let port = http(None, |_| "HTTP/1.1 308 Moved\r\nLocation: https://127.0.0.1/\r\n\r\n".to_owned());
-    let key = key(check(Protocol::Http, port));
+    let closed = reserve();
+    let key = key(redirected_to(port(&closed)));
     let mut server = Server::open(&[]).unwrap().start([&key]);
     let event = timeout(PATIENCE, server.source.next()).await.unwrap();
     let [Change::Probes(results, flags)] = &event.changes[..] else { panic!("{:?}", event.changes) };
