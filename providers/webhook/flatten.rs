@@ -74,8 +74,12 @@ impl Fallbacks {
     }
 
     /// The records to store for a fallback: the addresses at the end of its chain, and the TXT record. If mcdns does
-    /// not own those addresses, it could not keep a copy up to date, so the CNAME is stored instead.
+    /// not own those addresses, it could not keep a copy up to date, so the CNAME is stored instead. A name that
+    /// has a CNAME keeps that type, because replacing it could leave the very gap that copies avoid.
     fn stored(&self, Fallback { target, cname }: &Fallback, zone: &CurrentZone) -> Group {
+        if zone.names.get(cname.owner()).is_some_and(|one| one.group.set(RecordType::CNAME, None).is_some()) {
+            return cname.clone();
+        }
         let copy = || {
             let end =
                 zone.names.get(self.chain(target).last()?).filter(|end| is_owned(end) && end.group.has_address())?;
@@ -155,6 +159,10 @@ impl SplitBatch {
 impl Flattening {
     /// Applies ordinary changes first, so that the copies contain only addresses that the provider has accepted.
     async fn apply_batch(&self, batch: &Batch) -> Result<ApplyReport, PublishError> {
+        // Only the names of services are fallbacks or their targets, so other batches need no further listing.
+        if !batch.changes.iter().any(|change| change.owner().labels().any(|label| label == b"svc")) {
+            return self.0.apply(batch).await;
+        }
         let apex = &batch.apex;
         let mut zone = self.0.read(apex).await?;
         let SplitBatch { ordinary, of_fallbacks, wanted } = SplitBatch::of(batch, &zone);

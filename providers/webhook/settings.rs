@@ -42,7 +42,7 @@ struct Section {
     max_body: Option<ByteSize>,
     types: Option<Vec<String>>,
     ownership: OwnershipSettings,
-    flatten_fallbacks: bool,
+    flatten_fallbacks: Option<bool>,
     min_ttl: Option<TimeSpan>,
 }
 
@@ -96,7 +96,8 @@ impl Settings {
         let registry = section.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"));
         match (client, types(section.types), registry) {
             (Ok(client), Ok(types), Ok(registry)) if errors.is_empty() => {
-                Ok(Self { client, types, registry, flattens: section.flatten_fallbacks, min_ttl })
+                let flattens = section.flatten_fallbacks.unwrap_or(true);
+                Ok(Self { client, types, registry, flattens, min_ttl })
             }
             (client, types, registry) => {
                 errors.extend([client.err(), types.err(), registry.err()].into_iter().flatten());

@@ -43,5 +43,3 @@ settings:
           minTtl: 60
           # Without MX, because external-dns reads every priority at Cloudflare as 0.
           types: [A, AAAA, CNAME, TXT, NS]
-          # A failover then changes no record type, which many providers cannot do in one step.
-          flattenFallbacks: true

@@ -26,7 +26,10 @@ fn apex() -> OwnerName {
 
 fn start(provider: &FakeProvider, flattens: bool) -> PublishedZone {
     let manager: ManagerId = "prod".parse().expect("an ID");
-    let section = json!({"url": provider.url(), "flattenFallbacks": flattens});
+    let mut section = json!({"url": provider.url()});
+    if !flattens {
+        section["flattenFallbacks"] = json!(false);
+    }
     let publisher = mcdns_webhook::open("other", &[apex()], &manager, &section).expect("a publisher");
     let leads = Arc::new(tokio::sync::watch::channel(true).1);
     PublishedZone::new(publisher, manager, apex(), PlanOptions::default(), GuardOptions::default(), leads)
@@ -112,14 +115,29 @@ async fn a_refused_copy_blocks_no_other_name() {
 }
 
 #[tokio::test]
-async fn the_setting_can_be_turned_on_and_off() {
+async fn an_existing_cname_stays_until_its_level_regains_an_address() {
     let (provider, state) = (FakeProvider::start(Behaviour::default()).await, [ONE, "", ""]);
     change(&mut start(&provider, false), state, state).await;
-    let with_cnames = provider.store();
+    let [_, region, availability_zone] = answers(&provider);
+    let mut zone = start(&provider, true);
+    assert_eq!(zone.converge(&desired(state), Scope::Zone, Timestamp(0)).await.done, 0);
+
+    change(&mut zone, state, [TWO, "", ""]).await;
+    assert_eq!(answers(&provider), [TWO, &region, &availability_zone]);
+    change(&mut zone, [TWO, "", ""], [TWO, ONE, ""]).await;
+    assert_eq!(answers(&provider), [TWO, ONE, &availability_zone]);
+    change(&mut zone, [TWO, ONE, ""], [TWO, "", ""]).await;
+    assert_eq!(answers(&provider), [TWO, TWO, &availability_zone]);
+}
+
+#[tokio::test]
+async fn turning_the_setting_off_replaces_copies_with_cnames() {
+    let (provider, state) = (FakeProvider::start(Behaviour::default()).await, [ONE, "", ""]);
     change(&mut start(&provider, true), state, state).await;
     assert_eq!(answers(&provider), [ONE; 3]);
     change(&mut start(&provider, false), state, state).await;
-    assert_eq!(provider.store(), with_cnames);
+    assert_eq!(answers(&provider), [ONE, "web.shop.f.svc.example.com", "web.shop.f.svc.us.example.com"]);
+    assert!(!json!(provider.store()).to_string().contains("mcdns-fallback"));
 }
 
 #[rstest]

@@ -24,7 +24,7 @@ fn apex() -> OwnerName {
 async fn start(is_proxied: bool) -> (FakeProvider, PublishedZone) {
     let behaviour = Behaviour { cloud: Some(Cloud::Cloudflare), proxied: Some(is_proxied), ..Behaviour::default() };
     let provider = FakeProvider::start(behaviour).await;
-    let section = json!({"url": provider.url(), "flattenFallbacks": true, "ownership": {"formerOwners": ["old"]}});
+    let section = json!({"url": provider.url(), "ownership": {"formerOwners": ["old"]}});
     let manager = "prod".parse().expect("an ID");
     let leads = Arc::new(tokio::sync::watch::channel(true).1);
     let zone = PublishedZone::new(

@@ -84,7 +84,6 @@ data:
       - name: cloudflare
         policy: dry-run
         webhook:
-          flattenFallbacks: true
           minTtl: 60
           timeout: 2m
           types:
@@ -553,7 +552,7 @@ spec:
   template:
     metadata:
       annotations:
-        checksum/settings: 1ff4306270325f10cb8e60e5cde38345a715330f4b3f24d7cc9d3a56a5f684bb
+        checksum/settings: f2803f251334a2f2eb159ac4cd81f582381793a055ae8e6b4585e046f36db8d7
         mcdns.io/settings: |
           admin:
             authenticate: all
@@ -570,7 +569,6 @@ spec:
             - name: cloudflare
               policy: dry-run
               webhook:
-                flattenFallbacks: true
                 minTtl: 60
                 timeout: 2m
                 types:

@@ -7,7 +7,7 @@ patches:
       {
         "op": "replace",
         "path": "/data/settings.yaml",
-        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\npublish:\n  manager: host\n  to:\n  - name: cloudflare\n    policy: dry-run\n    webhook:\n      flattenFallbacks: true\n      minTtl: 60\n      timeout: 2m\n      types:\n      - A\n      - AAAA\n      - CNAME\n      - TXT\n      - NS\n      url: http://127.0.0.1:8888\n    zones:\n    - example.com\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
+        "value": "admin:\n  authenticate: all\n  listen: '[::]:8080'\ndnsEndpoints:\n  groups:\n  - multiclusterdns.kubefed.io\nlog:\n  format: json\n  level: info\npublish:\n  manager: host\n  to:\n  - name: cloudflare\n    policy: dry-run\n    webhook:\n      minTtl: 60\n      timeout: 2m\n      types:\n      - A\n      - AAAA\n      - CNAME\n      - TXT\n      - NS\n      url: http://127.0.0.1:8888\n    zones:\n    - example.com\nserve:\n  listen:\n  - address: 0.0.0.0:5300\n    transports:\n    - udp\n    - tcp\n  - address: '[::]:5300'\n    transports:\n    - udp\n    - tcp\nsources:\n  kubernetes:\n    systemNamespace: kube-federation-system\nstateDir: /var/lib/mcdns\nversion: 1\n"
       }
     ]
   target:
@@ -35,7 +35,7 @@ patches:
       {
         "op": "replace",
         "path": "/spec/template/metadata/annotations/checksum~1settings",
-        "value": "1ff4306270325f10cb8e60e5cde38345a715330f4b3f24d7cc9d3a56a5f684bb"
+        "value": "f2803f251334a2f2eb159ac4cd81f582381793a055ae8e6b4585e046f36db8d7"
       },
       {
         "op": "replace",
