@@ -133,7 +133,7 @@ admin:
   # `all`, but `actions` with rbac.viewers or `trustLoopback: false`, where commands could not read without a token.
   authenticate: ""
   # -- Accept requests from loopback (`kubectl exec`, `kubectl port-forward`) without a token. Set it to false if a
-  # sidecar or proxy forwards other clients' requests from loopback.
+  # proxy forwards other clients' requests to a loopback address.
   trustLoopback: true
   # -- Secret of type kubernetes.io/tls in the release namespace. Adds TLS to the admin port; other machines can then use
   # plain HTTP only for /healthz, /readyz and /metrics. A renewed certificate is loaded without a restart.

@@ -18,7 +18,7 @@ use mcdns_config::AdminSettings;
 use mcdns_control::delegate::{Permission, Review};
 use mcdns_model::check::{OneLine, causes};
 use mcdns_serve::CertificateFiles;
-use mcdns_sources::listener::{Arrival, Tokens, browser};
+use mcdns_sources::listener::{Arrival, Destination, Tokens, browser};
 use percent_encoding::percent_decode_str;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
@@ -67,6 +67,9 @@ pub struct Access {
 #[derive(Clone)]
 pub(crate) struct Caller {
     peer: SocketAddr,
+    /// Whether both addresses of the connection are loopback. A sidecar such as Istio's forwards other clients from a
+    /// loopback address, but to the Pod's own.
+    is_local: bool,
     token: Option<String>,
     /// The value of [`STATED_USER_HEADER`].
     stated_user: Option<String>,
@@ -113,6 +116,9 @@ impl Access {
 impl Caller {
     fn of(parts: &Parts) -> Result<Self> {
         let ConnectInfo(peer) = *parts.extensions.get::<ConnectInfo<SocketAddr>>().ok_or_else(ApiError::internal)?;
+        let Destination(destination) = *parts.extensions.get().ok_or_else(ApiError::internal)?;
+        // A dual-stack socket reports IPv4 addresses as IPv6.
+        let is_local = [peer.ip(), destination].iter().all(|address| address.to_canonical().is_loopback());
         let credentials =
             parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
         let token = credentials.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
@@ -120,15 +126,11 @@ impl Caller {
         let decode = |text| percent_decode_str(text).decode_utf8_lossy().chars().take(MAX_STATED_USER).collect();
         Ok(Self {
             peer,
+            is_local,
             stated_user: stated_user.map(decode),
             token: token.map(|(_, token)| token.trim().to_owned()),
             request: format!("{} {}", parts.method, percent_decode_str(&parts.uri.to_string()).decode_utf8_lossy()),
         })
-    }
-
-    fn is_loopback(&self) -> bool {
-        // A dual-stack socket reports IPv4 addresses as IPv6.
-        self.peer.ip().to_canonical().is_loopback()
     }
 }
 
@@ -192,7 +194,7 @@ impl Admin {
     }
 
     fn is_trusted(&self, caller: &Caller) -> bool {
-        self.access.trusts_loopback && caller.is_loopback()
+        self.access.trusts_loopback && caller.is_local
     }
 
     /// Returns the name of the token's holder. Fails unless the holder has the permission.
@@ -262,7 +264,7 @@ impl Admin {
         if OPEN.contains(&path) || console::is_asset(path) {
             return Ok(caller);
         }
-        if self.access.tls.is_some() && arrival != Arrival::Tls && !caller.is_loopback() {
+        if self.access.tls.is_some() && arrival != Arrival::Tls && !caller.is_local {
             return Err(
                 ApiError::new(StatusCode::FORBIDDEN, "this request needs TLS").help("use https:// on this port")
             );

@@ -38,17 +38,20 @@ mod tests {
     use std::{net::SocketAddr, time::Duration};
 
     use axum::{body::Body, extract::ConnectInfo, http::Request};
-    use mcdns_sources::listener::Arrival;
+    use mcdns_sources::listener::{Arrival, Destination};
     use tower::ServiceExt as _;
 
     use super::*;
 
-    /// Sends a request that seems to come from `peer`. Nobody reads the inbox, as during a long update; `None` if the
-    /// response waits for the engine.
+    /// Sends a request that seems to come from `peer`, and to go to a loopback address or else to the Pod's. Nobody
+    /// reads the inbox, as during a long update; `None` if the response waits for the engine.
     async fn status(admin: Admin, peer: &str, arrival: Arrival, request: &str) -> Option<u16> {
         let (method, path) = request.split_once(' ').unwrap();
         let peer = ConnectInfo(peer.parse::<SocketAddr>().unwrap());
-        let request = Request::builder().method(method).uri(path).extension(peer).extension(arrival);
+        let destination = if arrival == Arrival::Loopback { [127, 0, 0, 1] } else { [10, 0, 3, 2] };
+        let destination = Destination(destination.into());
+        let request = Request::builder().method(method).uri(path);
+        let request = request.extension(peer).extension(destination).extension(arrival);
         let response = router(Arc::new(admin)).oneshot(request.body(Body::empty()).unwrap());
         Some(tokio::time::timeout(Duration::from_secs(1), response).await.ok()?.unwrap().status().as_u16())
     }
@@ -56,11 +59,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn actions_without_a_token_are_accepted_from_loopback_only() {
         let (runtime, _inbox) = mcdns_runtime::RuntimeHandle::new();
-        let send = |peer, request| status(Admin::new(runtime.clone()).unwrap(), peer, Arrival::Plain, request);
+        let send = |peer, arrival, request| status(Admin::new(runtime.clone()).unwrap(), peer, arrival, request);
         for peer in ["127.0.0.1:5000", "127.8.0.1:5000", "[::1]:5000", "[::ffff:127.0.0.1]:5000"] {
-            assert_eq!(send(peer, "POST /api/v1/holds/none/release").await, Some(404), "{peer}");
+            assert_eq!(send(peer, Arrival::Loopback, "POST /api/v1/holds/none/release").await, Some(404), "{peer}");
         }
-        for peer in ["10.0.3.7:5000", "[2001:db8::7]:5000", "[::ffff:10.0.3.7]:5000"] {
+        // Istio's sidecar connects from 127.0.0.6.
+        for peer in ["10.0.3.7:5000", "[2001:db8::7]:5000", "[::ffff:10.0.3.7]:5000", "127.0.0.6:5000"] {
             for request in [
                 "POST /api/v1/clusters/c1/cordon",
                 "DELETE /api/v1/clusters/c1/cordon",
@@ -69,7 +73,9 @@ mod tests {
                 "POST /api/v1/holds/x/release",
                 "POST /api/v1/plan?checksum=x",
             ] {
-                assert_eq!(send(peer, request).await, Some(401), "{request} from {peer}");
+                for arrival in [Arrival::Plain, Arrival::Tls] {
+                    assert_eq!(send(peer, arrival, request).await, Some(401), "{request} from {peer}");
+                }
             }
         }
     }

@@ -1,8 +1,8 @@
 //! `serve.zones[].transfer` and `serve.transfer`: who may transfer a zone, and who is notified of changes.
 //!
 //! `allow` grants access by address and `keys` by TSIG key; if both are set, both must match. `rules` is a list of such
-//! pairs, of which one must match. A zone inherits unset keys from `serve.transfer`. That allows only loopback by
-//! default, so a forgotten setting does not expose a zone.
+//! pairs, of which one must match. A zone inherits unset keys from `serve.transfer`. By default, that allows only
+//! connections from and to loopback, so a forgotten setting does not expose a zone.
 
 use std::{
     collections::BTreeSet,
@@ -58,18 +58,19 @@ pub(super) fn read_default(
     let notify = read_notify(layers, &section.notify, known);
     let notify = layers.list_variable_or(&section.notify, notify, secondary);
     let notify = layers.finish(&section.notify, notify, Vec::new(), |all| join(all, show_secondary)).value;
-    let access = Access {
-        allow: (by_address || allow.is_set()).then_some(allow.value),
-        keys: keys.is_set().then_some(keys.value),
-        rules,
+    let access =
+        Access { allow: allow.is_set().then_some(allow.value), keys: keys.is_set().then_some(keys.value), rules };
+    let access = if layers.findings.len() == errors {
+        access.list().map(|list| list.unwrap_or_else(AccessList::loopback))
+    } else {
+        Ok(AccessList::default())
     };
-    let access = if layers.findings.len() == errors { access.list() } else { Ok(None) };
     let transfer = access.map_err(|(key, ParseError { message, help })| match key {
         AccessKey::Allow => layers.refuse_from(&section.allow, &allow.origin, &message, &help),
         AccessKey::Keys => layers.refuse_from(&section.keys, &keys.origin, &message, &help),
         AccessKey::Rules => layers.refuse_from(&section.rules, &allow.origin, &message, &help),
     });
-    ZonePolicy { transfer: transfer.ok().flatten().unwrap_or_default(), notify }
+    ZonePolicy { transfer: transfer.unwrap_or_default(), notify }
 }
 
 /// Reads `serve.transfer.notifySource`: at most one address of each family.
@@ -162,7 +163,7 @@ impl Access {
                 vec![AccessRule { networks: allow.unwrap_or_default(), keys: keys.unwrap_or_default() }]
             }
         };
-        Ok(Some(AccessList { rules }))
+        Ok(Some(AccessList::new(rules)))
     }
 }
 

@@ -12,6 +12,9 @@ const MAPPED_PREFIX: u8 = 96;
 pub struct AccessList {
     /// In the order of the settings.
     pub rules: Vec<AccessRule>,
+    /// Whether both addresses of a connection must be loopback. A sidecar such as Istio's forwards other clients from
+    /// a loopback address, but to the Pod's own.
+    pub is_local_only: bool,
 }
 
 /// Matches a request that meets both conditions.
@@ -33,13 +36,19 @@ pub struct Network {
 }
 
 impl AccessList {
-    /// Allows only loopback clients.
-    pub fn loopback() -> Self {
-        Self { rules: vec![AccessRule { networks: Network::LOOPBACK.to_vec(), keys: Vec::new() }] }
+    /// Allows the requests that match one of these rules, at any address of the server.
+    pub fn new(rules: Vec<AccessRule>) -> Self {
+        Self { rules, is_local_only: false }
     }
 
-    /// True if a request from `address`, signed with `key` if there is one, is allowed. The signature must have been
-    /// verified.
+    /// Allows only connections whose two addresses are loopback.
+    pub fn loopback() -> Self {
+        let rules = vec![AccessRule { networks: Network::LOOPBACK.to_vec(), keys: Vec::new() }];
+        Self { rules, is_local_only: true }
+    }
+
+    /// True if a request from `address`, signed with `key` if there is one, matches a rule. The signature must have
+    /// been verified.
     pub fn allows(&self, address: IpAddr, key: Option<&OwnerName>) -> bool {
         self.rules.iter().any(|rule| {
             (rule.networks.is_empty() || rule.networks.iter().any(|network| network.contains(address)))
@@ -109,13 +118,13 @@ mod tests {
         let inside = "192.0.2.1".parse().expect("an address");
         let outside = "198.51.100.1".parse().expect("an address");
         let both = AccessRule { networks: vec![network("192.0.2.0/24")], keys: vec![key.clone()] };
-        let list = AccessList { rules: vec![both] };
+        let list = AccessList::new(vec![both]);
         assert!(list.allows(inside, Some(&key)));
         assert!(!list.allows(inside, None));
         assert!(!list.allows(inside, Some(&other)));
         assert!(!list.allows(outside, Some(&key)));
         let by_key = AccessRule { networks: Vec::new(), keys: vec![other.clone()] };
-        let list = AccessList { rules: [list.rules, vec![by_key]].concat() };
+        let list = AccessList::new([list.rules, vec![by_key]].concat());
         assert!(list.allows(outside, Some(&other)));
         assert!(!AccessList::default().allows(inside, Some(&key)));
     }

@@ -46,3 +46,19 @@ pub struct Client {
     /// The transport it arrived over.
     pub transport: Transport,
 }
+
+/// The properties of a connection that restrict zone transfers over it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TransferPath {
+    /// Whether the connection's protocol may carry transfers (RFC 9103 section 7.1).
+    pub(crate) is_permitted: bool,
+    /// Whether both its addresses are loopback.
+    pub(crate) is_local: bool,
+}
+
+impl TransferPath {
+    /// For UDP and QUIC, which sidecars do not forward, so that the source address alone says whether a client is local.
+    pub(crate) const UNRESTRICTED: Self = Self { is_permitted: true, is_local: true };
+    /// HTTPS carries no transfer, whatever its addresses are.
+    pub(crate) const HTTPS: Self = Self { is_permitted: false, ..Self::UNRESTRICTED };
+}

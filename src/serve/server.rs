@@ -21,7 +21,7 @@ use arc_swap::{ArcSwap, Cache};
 use tokio::{runtime, sync::watch};
 
 use crate::{
-    client::{Client, Transport},
+    client::{Client, TransferPath, Transport},
     counters::Counters,
     handover::{Inherited, Offer},
     listener::Listener,
@@ -347,8 +347,8 @@ impl Handler for SnapshotHandler {
         self.responder.prefetch(self.snapshots.load(), requests);
     }
 
-    fn permit_transfers(&mut self, permitted: bool) {
-        self.responder.permit_transfers(permitted);
+    fn set_transfer_path(&mut self, path: TransferPath) {
+        self.responder.set_transfer_path(path);
     }
 
     fn accepts_updates(&self) -> bool {

@@ -34,7 +34,7 @@ use self::{
     datagram::{Address, Route},
 };
 use crate::{
-    client::{Client, Transport},
+    client::{Client, TransferPath, Transport},
     counters::Cells,
     rate_limit::{RateLimit, RateLimiter, Slipped, Verdict},
     respond::Answer,
@@ -60,9 +60,8 @@ pub(crate) trait Handler: Send + 'static {
     /// Loads the data that these requests will read into the processor's cache.
     fn prefetch<'r>(&mut self, _requests: impl Iterator<Item = &'r [u8]>) {}
 
-    /// Sets whether zone transfers are allowed over the connection that the next requests come from; they are by
-    /// default.
-    fn permit_transfers(&mut self, _permitted: bool) {}
+    /// Describes the connection that the next requests come from. By default, it does not restrict transfers.
+    fn set_transfer_path(&mut self, _path: TransferPath) {}
 
     /// True if a request can be an update.
     fn accepts_updates(&self) -> bool {

@@ -150,8 +150,17 @@ fn transfers_are_limited_to_loopback_by_default() {
         for (from, allowed) in [("127.0.0.1", true), ("127.255.0.1", true), ("::1", true), ("192.0.2.1", false)] {
             assert_eq!(zone.transfer.allows(address(from), None), allowed, "{apex} {from}");
         }
+        assert!(zone.transfer.is_local_only);
         assert!(zone.notify.is_empty());
     }
+}
+
+#[test]
+fn written_loopback_networks_may_transfer_at_any_address() {
+    let policy = accepted("serve: {transfer: {allow: [127.0.0.0/8, '::1']}}\n").policy();
+    let access = &policy.zone(&name("example.com")).transfer;
+    assert!(access.allows(address("127.0.0.6"), None));
+    assert!(!access.is_local_only);
 }
 
 #[rstest]

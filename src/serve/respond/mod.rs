@@ -34,7 +34,7 @@ use slow_path::Request;
 use steered::Steering;
 
 use crate::{
-    client::{Client, Transport},
+    client::{Client, TransferPath, Transport},
     clock::Clock,
     counters::Counters,
     message::Message,
@@ -115,8 +115,8 @@ pub struct Responder {
     clock: Clock,
     transfers: Arc<TransferHistory>,
     failures: Arc<TsigFailures>,
-    /// False while requests arrive over a connection on which transfers are not allowed.
-    transfers_permitted: bool,
+    /// Describes the connection that the current requests come from.
+    transfer_path: TransferPath,
     /// Where updates go; `None` if no zone accepts any.
     updates: Option<UpdateQueue>,
     /// Set if the last request was an update that is still to be answered.
@@ -139,7 +139,8 @@ impl Responder {
         let (name, extra) = (QueryName::new(), QueryName::new());
         let scratch = Scratch { extra, records, clock: clock.clone(), steering, signing };
         let (transfers, failures, updates, pending) = Default::default();
-        Self { options, clock, transfers, failures, transfers_permitted: true, updates, pending, name, scratch, out }
+        let transfer_path = TransferPath::UNRESTRICTED;
+        Self { options, clock, transfers, failures, transfer_path, updates, pending, name, scratch, out }
     }
 
     /// Uses the differences for incremental transfers, and the count of running transfers, that all responders share.
@@ -155,10 +156,9 @@ impl Responder {
         self
     }
 
-    /// Sets whether zone transfers are allowed over the connection that the next requests come from; if not, they are
-    /// refused (RFC 9103 section 7.1).
-    pub(crate) fn permit_transfers(&mut self, permitted: bool) {
-        self.transfers_permitted = permitted;
+    /// Describes the connection that the next requests come from.
+    pub(crate) fn set_transfer_path(&mut self, path: TransferPath) {
+        self.transfer_path = path;
     }
 
     /// Answers a request. Requests shorter than a header get no answer, nor do answers (otherwise two servers could

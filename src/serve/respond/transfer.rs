@@ -46,14 +46,15 @@ impl Responder {
         let zone = zone.and_then(|zone| {
             let access = &policy.zone(zone.apex()).transfer;
             let key = request.signer.map(|signer| signer.key().name());
-            if !self.options.transfers || !access.allows(client.address.ip(), key) {
+            let is_excluded = access.is_local_only && !self.transfer_path.is_local;
+            if !self.options.transfers || is_excluded || !access.allows(client.address.ip(), key) {
                 return Err((REFUSED, Some(edns::PROHIBITED)));
             }
             match (client.transport, question.record_type) {
                 // A zone needs many messages, but each HTTP request gets only one.
                 (Transport::Https, _) => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
                 // RFC 9103 sections 7.1 and 7.2: a TLS connection needs version 1.3 and the ALPN `dot` for transfers.
-                _ if !self.transfers_permitted => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
+                _ if !self.transfer_path.is_permitted => Err((REFUSED, Some(edns::NOT_SUPPORTED))),
                 // RFC 5936 section 4.2: "AXFR sessions over UDP transport are not defined."
                 (Transport::Udp, RecordType::AXFR) => Err((FORMERR, None)),
                 // All servers of a zone must transfer the same content for a serial, so a zone can answer queries

@@ -11,7 +11,12 @@ use std::{
 };
 
 use crate::{
-    client::Client, counters::Cells, policy::ListenerOptions, respond::Answer, transfer::Transfer, udp::Handler,
+    client::{Client, TransferPath},
+    counters::Cells,
+    policy::ListenerOptions,
+    respond::Answer,
+    transfer::Transfer,
+    udp::Handler,
     update::PendingUpdate,
 };
 
@@ -61,15 +66,15 @@ impl<H: Handler> Dispatcher<H> {
         Self { handler: RefCell::new(handler), cells, options, input, output: RefCell::default() }
     }
 
-    /// Appends the answer to one message, with its length in front (RFC 1035 section 4.2.2), to `output`. The handler
-    /// refuses transfers if `transfers` is false. All messages of streams are counted here, and nowhere else.
+    /// Appends the answer to one message, with its length in front (RFC 1035 section 4.2.2), to `output`. All messages
+    /// of streams are counted here, and nowhere else.
     #[inline]
-    pub(crate) fn answer(&self, client: &Client, message: &[u8], transfers: bool, output: &mut Vec<u8>) -> Outcome {
+    pub(crate) fn answer(&self, client: &Client, message: &[u8], path: TransferPath, output: &mut Vec<u8>) -> Outcome {
         let received = self.cells.received();
         let start = output.len();
         let handled = catch_unwind(AssertUnwindSafe(|| {
             let mut handler = self.handler.borrow_mut();
-            handler.permit_transfers(transfers);
+            handler.set_transfer_path(path);
             let answer = handler.handle(message, client);
             if matches!(answer, Answer::Silence) {
                 let Some(update) = handler.take_update() else {
@@ -97,10 +102,10 @@ impl<H: Handler> Dispatcher<H> {
         &self,
         client: &Client,
         message: &[u8],
-        transfers: bool,
+        path: TransferPath,
         output: &mut Vec<u8>,
     ) -> Outcome {
-        match self.answer(client, message, transfers, output) {
+        match self.answer(client, message, path, output) {
             Outcome::Update(mut update) => frame(update.wait(&self.cells).await, output),
             outcome => outcome,
         }

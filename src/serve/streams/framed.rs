@@ -37,7 +37,11 @@ use super::{
     memory::{ConnectionBudget, OverBudget, Reservation},
     slots::{CloseReason, Slot},
 };
-use crate::{client::Client, udp::Handler, update::PendingUpdate};
+use crate::{
+    client::{Client, TransferPath},
+    udp::Handler,
+    update::PendingUpdate,
+};
 
 /// Octets that are read at a time: some 400 queries, whose answers still fit [`WRITE_BATCH`].
 pub(crate) const READ_SIZE: usize = 16 * 1024;
@@ -52,12 +56,12 @@ const TURNS: u32 = 16;
 /// The most reads that a draining connection makes before it closes.
 const DRAIN_READS: u32 = 8;
 
-/// Serves one connection until the client closes its side or times out, or the connection is evicted. `transfers` says
-/// whether zone transfers are allowed. Errors affect only this connection.
+/// Serves one connection until the client closes its side or times out, or the connection is evicted. Errors affect
+/// only this connection.
 pub(crate) async fn serve<S, H>(
     stream: S,
     client: Client,
-    transfers: bool,
+    transfer_path: TransferPath,
     dispatcher: &Dispatcher<H>,
     budget: &Rc<ConnectionBudget>,
     slot: &Slot,
@@ -66,7 +70,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
     H: Handler,
 {
-    FramedConnection::new(stream, client, transfers, dispatcher, budget, slot).run().await
+    FramedConnection::new(stream, client, transfer_path, dispatcher, budget, slot).run().await
 }
 
 /// The phase of a connection.
@@ -99,7 +103,7 @@ struct FramedConnection<'a, S, H> {
     output: PendingOutput,
     /// True if the stream may be holding back something that was written.
     unflushed: bool,
-    transfers_allowed: bool,
+    transfer_path: TransferPath,
     transfers: VecDeque<Box<dyn Messages>>,
     update: Option<Box<PendingUpdate>>,
     phase: Phase,
@@ -117,7 +121,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, 
     fn new(
         stream: S,
         client: Client,
-        transfers_allowed: bool,
+        transfer_path: TransferPath,
         dispatcher: &'a Dispatcher<H>,
         budget: &Rc<ConnectionBudget>,
         slot: &'a Slot,
@@ -132,7 +136,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, 
             input_reservation: budget.reservation(),
             output: PendingOutput { octets: Vec::new(), taken: 0, reserved: budget.reservation() },
             unflushed: false,
-            transfers_allowed,
+            transfer_path,
             transfers: VecDeque::new(),
             update: None,
             phase: Phase::Open,
@@ -326,7 +330,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin, H: Handler> FramedConnection<'a, S, 
                 break;
             }
             done += 2 + message.len();
-            match self.dispatcher.answer(&self.client, message, self.transfers_allowed, &mut output) {
+            match self.dispatcher.answer(&self.client, message, self.transfer_path, &mut output) {
                 Outcome::Answered => {}
                 Outcome::Transfer(transfer) => self.transfers.push_back(transfer),
                 Outcome::Update(update) => {

@@ -52,7 +52,10 @@ use super::{
     slots::{CloseReason, Slot},
     tls_records::{BufferedTcp, ResponseSplitter},
 };
-use crate::{client::Client, udp::Handler};
+use crate::{
+    client::{Client, TransferPath},
+    udp::Handler,
+};
 
 /// ALPN of HTTP/2 (RFC 9113 section 3.2).
 pub(crate) const HTTP_2: &[u8] = b"h2";
@@ -250,7 +253,7 @@ async fn respond<H: Handler>(
     };
     reserved.wait_writable(limit).await?;
     let mut answer = Vec::new();
-    match dispatcher.answer_fully(client, &message, false, &mut answer).await {
+    match dispatcher.answer_fully(client, &message, TransferPath::HTTPS, &mut answer).await {
         Outcome::Answered => {
             reserved.resize_output(answer.len())?;
             Ok(dns_response(answer, reserved, is_head))

@@ -54,7 +54,7 @@ use self::{
     tls_records::BufferedTcp,
 };
 use crate::{
-    client::{Client, Transport},
+    client::{Client, TransferPath, Transport},
     counters::Cells,
     listener::{CertificateFiles, Listener, Service},
     policy::ListenerOptions,
@@ -334,8 +334,9 @@ impl<H: Handler> Acceptor<H> {
         match &self.protocol {
             Protocol::Tcp => {
                 let client = Client { address, transport: Transport::Tcp };
+                let path = TransferPath { is_permitted: true, is_local: is_local(&stream, address) };
                 // A broken connection concerns the client only, here and below.
-                spawn_local(async move { framed::serve(stream, client, true, &dispatcher, &budget, &slot).await });
+                spawn_local(async move { framed::serve(stream, client, path, &dispatcher, &budget, &slot).await });
             }
             Protocol::Tls(acceptor) => {
                 let client = Client { address, transport: Transport::Tls };
@@ -351,6 +352,12 @@ impl<H: Handler> Acceptor<H> {
     }
 }
 
+/// Whether both addresses of a connection are loopback. Only a client on loopback costs a system call.
+fn is_local(stream: &TcpStream, peer: SocketAddr) -> bool {
+    let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
+    is_loopback(peer) && stream.local_addr().is_ok_and(is_loopback)
+}
+
 async fn serve_tls<H: Handler>(
     stream: TcpStream,
     acceptor: TlsAcceptor,
@@ -359,9 +366,10 @@ async fn serve_tls<H: Handler>(
     budget: Rc<ConnectionBudget>,
     slot: Slot,
 ) {
+    let is_local = is_local(&stream, client.address);
     if let Some(stream) = run_handshake(stream, &acceptor, dispatcher.options.idle, &slot).await {
-        let transfers = tls::may_transfer(&stream);
-        let _ = framed::serve(stream, client, transfers, &dispatcher, &budget, &slot).await;
+        let path = TransferPath { is_permitted: tls::may_transfer(&stream), is_local };
+        let _ = framed::serve(stream, client, path, &dispatcher, &budget, &slot).await;
     }
 }
 

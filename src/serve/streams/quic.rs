@@ -53,7 +53,7 @@ use super::{
     tls::HANDSHAKE_TIMEOUT,
 };
 use crate::{
-    client::{Client, Transport},
+    client::{Client, TransferPath, Transport},
     policy::ListenerOptions,
     udp::Handler,
 };
@@ -351,7 +351,7 @@ async fn exchange<H: Handler>(
     }
     reserved.wait_writable(idle).await?;
     let mut output = Vec::new();
-    match dispatcher.answer_fully(&shared.client, message, true, &mut output).await {
+    match dispatcher.answer_fully(&shared.client, message, TransferPath::UNRESTRICTED, &mut output).await {
         Outcome::Answered => {
             reserved.resize_output(output.len())?;
             write(send, &output, idle).await?;

@@ -83,6 +83,10 @@ pub enum Arrival {
     Tls,
 }
 
+/// The address that a client has connected to, available as a request extension.
+#[derive(Debug, Clone, Copy)]
+pub struct Destination(pub IpAddr);
+
 /// A connection of any transport.
 pub trait Stream: AsyncRead + AsyncWrite + Send {}
 
@@ -171,6 +175,7 @@ where
             }
         };
         is_failing = false;
+        let Ok(local) = stream.local_addr() else { continue };
         while tasks.try_join_next().is_some() {}
         connections.retain(|connection| !connection.task.is_finished());
         let is_counted = |index: &usize| !connections[*index].activity.borrow().is_event_stream;
@@ -181,7 +186,7 @@ where
             connections.remove(counted[eviction_candidate(&states)]).task.abort();
         }
         let (sender, activity) = watch::channel(Activity { waiting: Some(Instant::now()), is_event_stream: false });
-        let task = tasks.spawn(serve_connection(open(stream), peer, router.clone(), sender));
+        let task = tasks.spawn(serve_connection(open(stream), peer, Destination(local.ip()), router.clone(), sender));
         connections.push(Connection { peer: peer.ip(), activity, task });
         // During a flood, this lets each connection read its request before it can be evicted.
         tokio::task::yield_now().await;
@@ -200,6 +205,7 @@ fn eviction_candidate(connections: &[(IpAddr, WaitingSince)]) -> usize {
 async fn serve_connection(
     opening: impl Future<Output = Option<(Pin<Box<dyn Stream>>, Arrival)>>,
     peer: SocketAddr,
+    destination: Destination,
     router: Router,
     activity: watch::Sender<Activity>,
 ) {
@@ -207,6 +213,7 @@ async fn serve_connection(
     let service = service_fn(|mut request: Request<Incoming>| {
         let (router, activity) = (router.clone(), activity.clone());
         request.extensions_mut().insert(ConnectInfo(peer));
+        request.extensions_mut().insert(destination);
         request.extensions_mut().insert(arrival);
         async move {
             set_waiting(&activity, true);

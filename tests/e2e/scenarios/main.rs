@@ -46,6 +46,7 @@ mod restore;
 mod reverse_proxies;
 mod routes;
 mod self_check;
+mod sidecars;
 mod site_clusters;
 mod site_configuration;
 mod site_operations;

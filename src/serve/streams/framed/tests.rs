@@ -81,7 +81,8 @@ impl Fixture {
         let (dispatcher, budget) = (Rc::clone(&self.dispatcher), ConnectionBudget::new(&self.listener_budget));
         let slot = self.table.acquire(client.address.ip()).expect("a slot");
         let task = spawn_local(async move {
-            let mut connection = FramedConnection::new(server_end, client, true, &*dispatcher, &budget, &slot);
+            let path = TransferPath::UNRESTRICTED;
+            let mut connection = FramedConnection::new(server_end, client, path, &*dispatcher, &budget, &slot);
             connection.transfers.extend(transfers.into_iter().map(|one| Box::new(one) as Box<dyn Messages>));
             connection.run().await
         });

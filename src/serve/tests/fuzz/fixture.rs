@@ -253,7 +253,7 @@ fn ring_keys() -> Vec<Key> {
 
 fn policies() -> Vec<Policy> {
     let anybody = ZonePolicy {
-        transfer: AccessList { rules: vec![AccessRule { networks: Vec::new(), keys: Vec::new() }] },
+        transfer: AccessList::new(vec![AccessRule { networks: Vec::new(), keys: Vec::new() }]),
         notify: Vec::new(),
     };
     let keys = KeyRing::new(ring_keys());

@@ -15,7 +15,7 @@ fn dig_and_kdig_accept_axfr_and_ixfr_with_and_without_tsig() {
     let store = large(3_000);
     let key = Key::new(name("transfer-key"), Algorithm::HmacSha256, *b"0123456789abcdef0123456789abcdef");
     let rules = vec![AccessRule { networks: Vec::new(), keys: vec![name("transfer-key")] }];
-    let signed = ZonePolicy { transfer: AccessList { rules }, notify: Vec::new() };
+    let signed = ZonePolicy { transfer: AccessList::new(rules), notify: Vec::new() };
     let by_key = Policy { other_zones: signed, keys: KeyRing::new([key]), ..Policy::default() };
     let listener = [Listener::plain(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))];
     let policies = PolicyStore::new(open_policy());
