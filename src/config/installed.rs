@@ -33,7 +33,7 @@ impl Settings {
     }
 
     /// Parses an installation's settings file; `name` is the file name to show as the origin of values. The values are
-    /// not validated, because the files that they refer to exist only in the Pods.
+    /// not validated, because the files that they refer to exist only in the Pods, and the chart hides secrets.
     pub fn installed(
         text: &str,
         name: &str,

@@ -201,7 +201,7 @@ sections! {
         lifetime: Time, "Maximum connection age.";
     }
     Cookies {
-        enabled: Switch, "Whether to issue server cookies.";
+        enabled: Switch, "Whether to issue server cookies; on by default with rate limiting or a secret.";
         secret: CookieSecret, "32 hex digits, quoted.";
         other_secret: CookieSecret, "Also accepted, for rotation.";
         secret_file: CookieFile, "File with one or both secrets, one per line.";

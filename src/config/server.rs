@@ -33,7 +33,7 @@ pub struct ServerSettings {
     pub version: Setting<Option<String>>,
     /// `serve.identity`: answer to `id.server`, CH TXT (RFC 4892).
     pub identity: Setting<Option<String>>,
-    /// `serve.cookies`: whether server cookies are made (RFC 7873).
+    /// `serve.cookies`: whether server cookies are made (RFC 7873); by default only with rate limiting or a secret.
     pub cookies: Setting<bool>,
     /// `serve.cookies.secret` or `serve.cookies.secretFile`; by default a random secret per process.
     pub cookie_secrets: Option<CookieSecrets>,
@@ -75,13 +75,23 @@ pub struct UserSettings {
 
 /// Reads the server-wide settings of `serve`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Serve) -> ServerSettings {
+    let nsid = layers.optional(&section.nsid, None);
+    let version = layers.optional(&section.version, None);
+    let identity = layers.optional(&section.identity, None);
+    let rate_limit = read_rate_limit(layers, &section.rate_limit);
+    let cookie_secrets = read_cookie_secrets(layers, &section.cookies);
+    // A command that reads an installation's settings sees that they have a secret, but cannot read it.
+    let names_secret = layers.has(&section.cookies.secret) || layers.has(&section.cookies.secret_file);
+    // A forwarder such as kube-dns passes our cookie on to its client. c-ares then drops the forwarder's answers for
+    // other zones, which have none. Cookies are therefore off unless they have a use.
+    let needs_cookies = rate_limit.is_some() || cookie_secrets.is_some() || names_secret;
     ServerSettings {
-        nsid: layers.optional(&section.nsid, None),
-        version: layers.optional(&section.version, None),
-        identity: layers.optional(&section.identity, None),
-        cookies: layers.value(&section.cookies.enabled, true),
-        cookie_secrets: read_cookie_secrets(layers, &section.cookies),
-        rate_limit: read_rate_limit(layers, &section.rate_limit),
+        nsid,
+        version,
+        identity,
+        cookies: layers.value(&section.cookies.enabled, needs_cookies),
+        cookie_secrets,
+        rate_limit,
         query_log: read_query_log(layers, &section.query_log),
         dnstap: read_dnstap(layers, &section.dnstap),
         user: layers.optional(&section.user, None),

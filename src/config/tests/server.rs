@@ -302,12 +302,35 @@ fn server_identification_is_off_by_default() {
     assert_eq!(row(&settings, "serve.workers"), "2");
 }
 
+#[rstest]
+#[case("{}", false)]
+#[case("{rateLimit: {responsesPerSecond: 0, slip: 1}}", false)]
+#[case("{rateLimit: {responsesPerSecond: 200}}", true)]
+#[case("{cookies: {secret: 'e5e973e5a6b2a43f48e7dc849e37bfcf'}}", true)]
+#[case("{cookies: {secretFile: @/cookies}}", true)]
+#[case("{cookies: {enabled: true}}", true)]
+#[case("{cookies: {enabled: false}, rateLimit: {responsesPerSecond: 200}}", false)]
+fn cookies_are_on_by_default_only_with_rate_limiting_or_a_secret(#[case] serve: &str, #[case] expected: bool) {
+    assert_eq!(accepted(&format!("serve: {serve}\n")).policy().cookies.is_some(), expected);
+}
+
+#[test]
+fn installed_settings_with_hidden_secrets_are_read() {
+    let text = "version: 1\nserve:\n  cookies: {secret: (hidden)}\n  keys: [{name: a, secret: (hidden)}]\n  \
+                transfer: {keys: [a]}\n";
+    let settings = crate::Settings::installed(text, "settings.yaml", []).expect("settings");
+    assert_eq!(row(&settings, "serve.cookies.enabled"), "true");
+    assert_eq!(row(&settings, "serve.transfer.keys"), "a");
+    assert!(crate::installed_site(text, "settings.yaml").is_ok());
+    assert!(crate::discovery_options_in(text, "settings.yaml").is_ok());
+}
+
 #[test]
 fn cookies_use_a_random_or_a_configured_secret() {
-    let random = accepted("").policy().cookies.expect("cookies");
-    assert_eq!(accepted("").policy().cookies, Some(random.clone()), "a reload keeps it");
+    let enabled = "serve: {cookies: {enabled: true}}\n";
+    let random = accepted(enabled).policy().cookies.expect("cookies");
+    assert_eq!(accepted(enabled).policy().cookies, Some(random.clone()), "a reload keeps it");
     assert_ne!(random.current, [0; COOKIE_SECRET]);
-    assert!(accepted("serve: {cookies: {enabled: false}}\n").policy().cookies.is_none());
 
     let one = "serve: {cookies: {secret: 'e5e973e5a6b2a43f48e7dc849e37bfcf'}}\n";
     let shared = accepted(one).policy().cookies.expect("cookies");
