@@ -214,7 +214,8 @@ settings: {}
 #     transfer: {keys: [transfer-key], notify: [192.0.2.53]}
 
 # -- Pass the settings in a pod annotation, so that an upgrade cannot change those of older pods. If false, or if the
-# settings contain a secret or exceed 64 KiB, each pod copies the ConfigMap when it starts. See docs/guides/upgrade.md.
+# settings exceed 64 KiB, each pod copies the ConfigMap when it starts. Settings with a secret always come from a Secret,
+# and the ConfigMap then hides that secret. See docs/guides/upgrade.md.
 settingsInAnnotation: true
 
 service:

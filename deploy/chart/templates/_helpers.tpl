@@ -173,6 +173,26 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- end }}
 
 {{- /*
+The settings file without TSIG and cookie secrets, and without the credentials and queries of URLs. It equals
+mcdns.settings if that has none. A server refuses the placeholder as a secret.
+*/ -}}
+{{- define "mcdns.publicSettings" -}}
+{{- $settings := include "mcdns.settings" . }}
+{{- /* In JSON, a string has only one form. */ -}}
+{{- $json := fromYaml $settings | toJson }}
+{{- $character := `(?:\\.|[^"\\])` }}
+{{- $public := regexReplaceAll (printf `"(secret|otherSecret)":(?:"%s*"|[^",{}\[]+)` $character) $json `"${1}":"(hidden)"` }}
+{{- $public = regexReplaceAll (printf `://%s*@` $character) $public "://(hidden)@" }}
+{{- $public = regexReplaceAll (printf `(://%s*?[?])%s*` $character $character) $public "${1}(hidden)" }}
+{{- if eq $public $json }}{{ $settings }}{{ else }}{{ fromJson $public | toYaml }}{{ end }}
+{{- end }}
+
+{{- /* The name of the Secret with the whole settings file; empty if the settings contain no secret. */ -}}
+{{- define "mcdns.settingsSecret" -}}
+{{- if ne (include "mcdns.publicSettings" .) (include "mcdns.settings" .) }}{{ include "mcdns.fullname" . }}-settings{{ end }}
+{{- end }}
+
+{{- /*
 The names of the ConfigMaps with dynamic records and of the Secrets with DNSSEC keys, by resource. They must match
 `object_name` in src/authority/store.rs. Takes the settings.
 */ -}}

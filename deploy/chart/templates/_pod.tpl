@@ -37,9 +37,9 @@ lameDuck: {{ min (max . 10) (div (mul (sub $.Values.terminationGracePeriodSecond
 
 {{- define "mcdns.pod" -}}
 {{- $settings := include "mcdns.settings" . }}
+{{- $settingsSecret := include "mcdns.settingsSecret" . }}
 {{- /* All annotations of a pod share 256 KiB, and log collectors copy them. */ -}}
-{{- $hasSecret := regexMatch `\b(secret|otherSecret):|://\S*[@?]` $settings }}
-{{- $inAnnotation := and (ne (toString .Values.settingsInAnnotation) "false") (le (len $settings) 65536) (not $hasSecret) }}
+{{- $inAnnotation := and (ne (toString .Values.settingsInAnnotation) "false") (le (len $settings) 65536) (not $settingsSecret) }}
 {{- $termination := include "mcdns.termination" . | fromYaml }}
 {{- $traffic := include "mcdns.traffic" . | fromYaml }}
 {{- $serves := include "mcdns.serves" . }}
@@ -188,6 +188,8 @@ spec:
         items:
           - path: settings.yaml
             fieldRef: {apiVersion: v1, fieldPath: "metadata.annotations['mcdns.io/settings']"}
+      {{- else if $settingsSecret }}
+      secret: {secretName: {{ $settingsSecret }}}
       {{- else }}
       configMap: {name: {{ include "mcdns.fullname" . }}}
       {{- end }}

@@ -1,4 +1,4 @@
-# `mcdns join` and `mcdns link` read this, also where the pods have their settings in an annotation.
+# `mcdns join` and `mcdns link` read this, also where the pods have their settings in an annotation or a Secret.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -15,4 +15,4 @@ metadata:
   {{- end }}
 data:
   settings.yaml: |
-    {{- include "mcdns.settings" . | nindent 4 }}
+    {{- include "mcdns.publicSettings" . | nindent 4 }}

@@ -10,6 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use data_encoding::BASE64;
 use serde_json::{Value, json};
 
 use super::{BANNER, GeneratedFile, yaml};
@@ -171,11 +172,10 @@ const EXPECTED_OUTPUT: &[(&[&str], &str, usize)] = &[
     (&["settings.serve.rotateAddresses=Off,settings.serve.workers=+2,settings.serve.identity=7"], "identity: 7", 2),
     (&["settings.publish.to[0].etcd.caFile=x1x,settings.publish.to[1].route53=null"], "x1x", 2),
     (&["domain.name=a,domain.zone=b,settings.sources.discovery="], "domain: a", 2),
-    // Secrets stay out of the annotation.
-    (&["settings.serve.keys[0].secret=x1x"], "x1x", 1),
     (&["settings.serve.keys[0].secret=x1x"], "PINNED_MCDNS_SETTINGS", 1),
-    (&["settings.publish.to[0].webhook.url=https://user:x1x@dns.example"], "x1x", 1),
+    // The path of a file is no secret.
     (&["settings.serve.keys[0].secretFile=x1x"], "x1x", 2),
+    (&["settings.serve.keys[0].secretFile=x1x"], "kind: Secret", 0),
     // During the lame-duck period, a stopping server fails readiness but still answers. The period is normally at least
     // 10 s, but is shortened to fit into the termination grace period.
     (&["drainSeconds=1"], "value: 10s", 1),
@@ -245,10 +245,37 @@ pub(super) fn lint(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
         !helm.template(workspace_root, CHART, &[], &[&large])?.contains("downwardAPI"),
         "large settings are in an annotation"
     );
+    check_inline_secrets(workspace_root, helm)?;
     check_member_tokens(workspace_root, helm)?;
     check_separate_tcp(workspace_root, helm)?;
     check_zone_permissions(workspace_root, helm)?;
     check_common_labels(workspace_root, helm)
+}
+
+/// Checks that the pods get the secrets of the settings from a Secret, and that the `ConfigMap` has all the rest.
+fn check_inline_secrets(workspace_root: &Path, helm: &Helm) -> anyhow::Result<()> {
+    const VALUES: &str = "settings.serve.keys[0].name=a,settings.serve.keys[0].secret=x1x\"\nx1x,\
+        settings.serve.cookies.secret=7171717,settings.serve.cookies.otherSecret=x1x,\
+        settings.publish.to[0].webhook.url=https://user:x1x@dns.example/path?token=x1x&x1x";
+    let rendered = helm.template(workspace_root, CHART, &[], &[VALUES])?;
+    ensure!(!rendered.contains("x1x") && !rendered.contains("7171717"), "a secret is outside the Secret");
+    let objects = yaml::read_all(&rendered)?;
+    let find = |kind: &str| objects.iter().find(|object| object["kind"] == kind).context(format!("no {kind}"));
+
+    let secret = find("Secret")?;
+    let volume = &find("Deployment")?["spec"]["template"]["spec"]["volumes"][0];
+    let expected = json!({"name": "settings", "secret": {"secretName": secret["metadata"]["name"]}});
+    ensure!(*volume == expected, "with a secret, the volume of the settings is {volume}");
+
+    let whole = BASE64.decode(text(&secret["data"]["settings.yaml"]).as_bytes())?;
+    let mut whole: Value = serde_saphyr::from_slice(&whole)?;
+    ensure!(whole["serve"]["keys"][0]["secret"] == "x1x\"\nx1x", "the Secret has the settings {whole}");
+    whole["serve"]["keys"][0]["secret"] = json!("(hidden)");
+    whole["serve"]["cookies"] = json!({"secret": "(hidden)", "otherSecret": "(hidden)"});
+    whole["publish"]["to"][0]["webhook"]["url"] = json!("https://(hidden)@dns.example/path?(hidden)");
+    let public: Value = serde_saphyr::from_str(text(&find("ConfigMap")?["data"]["settings.yaml"]))?;
+    ensure!(public == whole, "with secrets, the ConfigMap has the settings {public}");
+    Ok(())
 }
 
 /// Checks that each of `memberTokens` is projected for its own server, and that no token is valid at another one.

@@ -98,11 +98,17 @@ fn the_kind_of_state_changes_only_while_the_former_workload_is_kept() {
 
 /// A merge could leave both sources in the volume, which the API server refuses.
 #[test]
-fn the_settings_move_from_the_config_map_to_the_annotation_and_back() {
+fn the_settings_move_between_the_config_map_the_annotation_and_a_secret() {
     let world = World::with_members(0);
     for helm in Helm::both(&world) {
-        for (value, source) in [(false, "configMap"), (true, "downwardAPI"), (false, "configMap")] {
-            helm.run("upgrade", &["--install", "--skip-crds", "--set", &format!("settingsInAnnotation={value}")]);
+        for (value, source) in [
+            ("settingsInAnnotation=false", "configMap"),
+            ("settingsInAnnotation=true", "downwardAPI"),
+            ("settingsInAnnotation=false", "configMap"),
+            ("settings.serve.keys[0].name=a,settings.serve.keys[0].secret=c2VjcmV0", "secret"),
+            ("settingsInAnnotation=true", "downwardAPI"),
+        ] {
+            helm.run("upgrade", &["--install", "--skip-crds", "--set", value]);
             let deployment = world.host().read(DEPLOYMENT, "default/upgraded").expect("it is installed");
             assert!(deployment["spec"]["template"]["spec"]["volumes"][0][source].is_object(), "{deployment}");
         }
