@@ -281,14 +281,15 @@ impl EvaluationAtName<'_> {
             Some((address, Some(location))) => format!("keeps the pools nearest to {address}: {location}"),
         };
         let limit = policy.max_addresses.map(|limit| format!("at most {limit} per answer"));
+        let mut decided = self.audience.own().pools.iter();
+        let is_pinned = self.audience.pinned_tier > 0 || decided.any(|one| one.removal == Some(Removal::Pinned));
+        let failover = self.failover(record);
+        let failover = if is_pinned { failover } else { or_skipped(!policy.failover.tiers.is_empty(), failover) };
         let summaries = [
             ("eligibility", self.eligibility()),
             ("health", self.health()),
             ("drain", self.drains(record)),
-            (
-                "failover",
-                or_skipped(!policy.failover.tiers.is_empty() || self.audience.pinned_tier > 0, self.failover(record)),
-            ),
+            ("failover", failover),
             ("proximity", or_skipped(policy.proximity, proximity)),
             ("weights", self.weights(client)),
             ("maxAddresses", limit.unwrap_or_else(|| "not configured".to_owned())),

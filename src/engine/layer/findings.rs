@@ -6,7 +6,7 @@ use mcdns_model::{
     collections::StableSort as _,
     discovery::SourceKind,
     steering::{TargetProblem, Terms},
-    traffic::{Exclusion, PoolDecision, SetOutcome, SetPlace},
+    traffic::{Exclusion, SetOutcome, SetPlace},
 };
 
 use super::{
@@ -96,12 +96,9 @@ impl Context<'_> {
                     .help("list the host names that the Ingress serves, such as www.example.com"),
             );
         }
-        // Pools that a pin removes are still used at regional names.
-        let is_pinned_to_nothing = computed.traffic.general.pinned_tier > 0
-            && !computed.traffic.published.pools.iter().any(PoolDecision::is_live);
         let has_no_targets = computed.in_force()
             && computed.presence == Presence::Present
-            && (computed.used_pools().is_empty() || computed.is_idle() || is_pinned_to_nothing);
+            && (computed.used_pools().is_empty() || computed.is_idle());
         let why = match computed.traffic.terms {
             Terms::RecordObject if !computed.is_idle() => has_no_targets.then(|| no_targets(computed).into()),
             // A discovered workload has no status that lists the reasons, so the finding includes them.

@@ -258,15 +258,18 @@ impl ServedView<'_> {
         failed
     }
 
-    /// Returns those of these region and availability-zone names from which a health check or a drain has removed a
-    /// pool. If such a name is empty, that is intended.
+    /// Returns those of these region and availability-zone names from which a health check, a drain or a pin has
+    /// removed a pool. If such a name is empty, that is intended.
     pub fn withdrawn_levels(&self, names: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect_btree();
         let mut withdrawn = BTreeSet::new();
         for (evaluation, coverages) in records.iter().filter_map(|record| self.evaluate_with_coverage(record)) {
             let removed = evaluation.published_pools().filter(|(_, decided)| {
                 decided.is_reserve()
-                    || matches!(decided.removal, Some(Removal::Failing | Removal::Pending | Removal::Drained(_)))
+                    || matches!(
+                        decided.removal,
+                        Some(Removal::Failing | Removal::Pending | Removal::Drained(_) | Removal::Pinned)
+                    )
             });
             let levels = coverages.into_iter().filter(|(name, coverage)| {
                 matches!(coverage, Coverage::Level { .. })

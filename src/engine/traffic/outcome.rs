@@ -195,7 +195,6 @@ impl AudienceResult {
         let decided = &self.own().pools[index];
         let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
         Some(match &decided.removal {
-            Some(Removal::Recovering) if !ignores_tiers && self.is_failback_manual() => Removal::Pinned,
             Some(removal) if !ignores_tiers => removal.clone(),
             _ => Removal::Weightless { is_near: false },
         })
@@ -212,12 +211,8 @@ impl AudienceResult {
         if !families.any(|one| matches!(one.removal, Some(Removal::Recovering | Removal::Pinned))) {
             return None;
         }
-        let is_manual = self.is_failback_manual() || self.pinned_tier > 0;
+        let is_manual = self.policy.failover.failback == Failback::Manual || self.pinned_tier > 0;
         Some(if is_manual { PoolState::AwaitsFailback } else { PoolState::FailbackDelayed })
-    }
-
-    fn is_failback_manual(&self) -> bool {
-        self.policy.failover.failback == Failback::Manual
     }
 }
 

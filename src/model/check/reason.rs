@@ -394,7 +394,7 @@ reasons! {
         PinUnconfirmed = "pin-unconfirmed" [event: Never],
         /// The tiers of a pinned workload were reordered, so its pin removes nothing.
         PinVoid = "pin-void" [event: Never],
-        /// The pinned clusters no longer have a workload, so its global names and host names have no address.
+        /// The pinned clusters no longer have a workload, so its names have no address.
         PinWithoutPool = "pin-without-pool" [event: AtEverySite("PinWithoutPool")],
         /// A pinned workload has lost its TrafficPolicy. The pin holds for an hour.
         PinWithoutPolicy = "pin-without-policy" [event: AtEverySite("PinWithoutPolicy")],

@@ -11,7 +11,8 @@
 use std::{cmp::Reverse, collections::BTreeSet, net::IpAddr};
 
 use super::{
-    AddressVerdict, BestCluster, Drain, Exclusion, FailoverPolicy, Family, HealthView, Policy, Pool, SetOutcome,
+    AddressVerdict, BestCluster, Drain, Exclusion, Failback, FailoverPolicy, Family, HealthView, Policy, Pool,
+    SetOutcome,
     class::{Check, Class},
     failback::{Delays, TierHealth},
     places::assign_places,
@@ -66,7 +67,7 @@ pub struct FamilyDecision {
 /// What happens to one pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolDecision {
-    /// The step that removed it, if any. Region and availability-zone names ignore the steps of failover.
+    /// The step that removed it, if any. Region and availability-zone names ignore tiers, but not pins.
     pub removal: Option<Removal>,
     /// Its addresses after the health step.
     pub addresses: BTreeSet<IpAddr>,
@@ -103,7 +104,7 @@ pub enum Removal {
     Superseded,
     /// Its tier is healthy again, but its failback delay has not ended.
     Recovering,
-    /// It is healthy, but a pin keeps the traffic on a later tier.
+    /// It is healthy, but a pin keeps the traffic on a later tier, or will once `failback: Manual` has made it.
     Pinned,
 }
 
@@ -294,16 +295,6 @@ fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
 /// Applies a drain to the pools of its cluster. It moves the traffic of all address families, or of none.
 fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -> DrainEffect {
     let sources: Vec<usize> = (0..pools.len()).filter(|index| pools[*index].name == drain.cluster).collect();
-    // A pool that a pin has removed has traffic only at its region and availability-zone names.
-    let all = families.iter_mut().flat_map(|one| one.pools.iter_mut().enumerate());
-    let own = all.filter(|(index, _)| sources.contains(index)).filter_map(|(_, pool)| pool.as_mut());
-    let pinned: Vec<_> = own.filter(|pool| pool.removal == Some(Removal::Pinned)).collect();
-    if !pinned.is_empty() {
-        for pool in pinned {
-            pool.removal = Some(Removal::Drained(None));
-        }
-        return DrainEffect::Moved;
-    }
     let mut live = families.iter().flat_map(|one| one.live_among(&sources));
     let are_idle = live.all(|index| pools[index].backends.are_idle());
     let moving = families.iter_mut().filter(|one| !one.live_among(&sources).is_empty());
@@ -467,10 +458,14 @@ impl FamilyDecision {
             }
         }
         self.active_tiers = Some((first, last));
+        let waiting = match failover.failback {
+            Failback::Automatic => Removal::Recovering,
+            Failback::Manual => Removal::Pinned,
+        };
         for pool in
             self.pools.iter_mut().flatten().filter(|pool| pool.is_live() && !(first..=last).contains(&pool.tier))
         {
-            pool.removal = Some(if pool.tier < first { Removal::Recovering } else { Removal::Standby });
+            pool.removal = Some(if pool.tier < first { waiting.clone() } else { Removal::Standby });
         }
     }
 }
@@ -523,11 +518,7 @@ impl PoolDecision {
         matches!(
             self.removal,
             None | Some(
-                Removal::Standby
-                    | Removal::Superseded
-                    | Removal::Recovering
-                    | Removal::Pinned
-                    | Removal::Weightless { is_near: false }
+                Removal::Standby | Removal::Superseded | Removal::Recovering | Removal::Weightless { is_near: false }
             )
         )
     }

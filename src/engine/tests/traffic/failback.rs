@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use mcdns_answer::clients::ClientMap;
+use mcdns_dns::OwnerName;
 use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, SiteContacts, WorkloadState};
 use mcdns_model::{
     NamespacedName, ObjectKey, Observation, RecordKind, Resource, ResourceKind, Timestamp,
@@ -128,7 +129,7 @@ fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
     let mut federation = pinned(THREE, &["10.0.0.1"]);
     federation.wait_until(1_000_000);
     assert_eq!((federation.answers(""), federation.content("")), ("b=2".into(), "A 2".into()));
-    assert_eq!(federation.content("us"), "A 1 2", "regional names ignore it");
+    assert_eq!(federation.content("us"), "A 2");
     assert!(federation.endpoints(RecordKind::Service).iter().any(|line| line.ends_with(" 10.0.0.2")));
     assert_eq!(federation.message(RecordKind::Service, "Degraded"), "a is waiting for a manual failback");
 
@@ -152,6 +153,42 @@ fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
     assert_eq!((federation.content(""), federation.pins()[0].effect), ("A 1".into(), PinEffect::Ended));
 }
 
+#[rstest]
+#[case::before_the_pin(5)]
+#[case::pinned(30)]
+fn no_level_leads_to_the_old_primary_until_a_manual_failback(#[case] seconds: i64) {
+    let mut federation = with_policy(THREE, manual("a | c"));
+    federation.fail(&["10.0.0.1"]);
+    federation.wait_until(seconds);
+    federation.fail(&[]);
+    assert_eq!(federation.content(""), "A 3");
+    assert_eq!(federation.content("us"), "A 2");
+    assert_eq!(federation.content("us1.us"), "CNAME P.us.example.com.");
+    assert_eq!(federation.answers("us1.us"), "unsteered");
+
+    let name: OwnerName = level("us1.us").parse().expect("a name");
+    let withdrawn = federation.engine.default_view().withdrawn_levels(&[name.clone()].into());
+    assert!(withdrawn.contains(&name), "a publisher need not hold the deletion");
+    let explained = federation.engine.inspect().explain_traffic(&name, &ClientMap::default(), None).expect("steered");
+    let step = explained.steps.iter().find(|step| step.step == "failover").expect("a step");
+    assert!(step.summary.contains("pin") && step.removed.contains_key("a"), "{step:?}");
+
+    federation.wait_until(100);
+    federation.resume("a | c");
+    assert_eq!(federation.content("us1.us"), "A 1");
+}
+
+#[test]
+fn levels_keep_standbys_and_a_primary_whose_failback_is_only_delayed() {
+    assert_eq!(with_policy(THREE, manual("a | b | c")).content("eu"), "A 3");
+
+    let mut federation = with_policy(THREE, delayed("a | c"));
+    federation.fail(&["10.0.0.1"]);
+    federation.fail(&[]);
+    assert_eq!(federation.content(""), "A 3");
+    assert_eq!(federation.content("us1.us"), "A 1");
+}
+
 #[test]
 fn a_pin_keeps_the_primary_out_even_if_all_standbys_fail() {
     let mut federation = pinned(THREE, &["10.0.0.1"]);
@@ -167,7 +204,7 @@ fn a_pin_keeps_the_primary_out_even_if_all_standbys_fail() {
     assert!(federation.reasons().contains(&Reason::NoReadyEndpoints));
     federation.load(["b", "c"].map(|cluster| gone(service_alone(cluster, &[]).key)).into());
     assert_eq!(federation.content(""), "", "the pin outlives the pinned objects");
-    assert_eq!(federation.content("us"), "A 1");
+    assert!(!federation.content("us").starts_with("A "), "{}", federation.content("us"));
     assert_eq!(federation.reasons(), [Reason::PinWithoutPool]);
     federation.load(vec![gone(ObjectKey::host(ResourceKind::Cluster, SYSTEM, "b"))]);
     assert_eq!(federation.content(""), "A 1", "the pinned cluster is no member any more");

@@ -82,7 +82,7 @@ pub(crate) struct WorkloadFailback {
     pub(crate) pins: PinState,
     /// The workload's entries of `status.pins`.
     pub(crate) statuses: Vec<PinStatus>,
-    /// Whether the workload has no pool that its pin allows. Its global names and hosts then have no address.
+    /// Whether the workload has no pool that its pin allows. Its names then have no address.
     pub(crate) lacks_pinned_pool: bool,
     /// The records that ignore the pin, because only other records or views have a pool that it allows.
     pub(crate) unpinned_records: BTreeSet<RecordId>,

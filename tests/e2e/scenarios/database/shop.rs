@@ -31,6 +31,8 @@ use support::process::installed;
 use crate::{site_configuration::until_printed, site_proofs::monitor::Monitor, traffic_guides::Guide};
 
 pub(super) const NAME: &str = "orders.shop.galactic.svc.example.com";
+/// The name of Ohio's region, which the client uses. Without Ohio, it is a CNAME to [`NAME`].
+const REGIONAL_NAME: &str = "orders.shop.galactic.svc.r1.example.com";
 pub(super) const ORDERS: &str = "shop/orders";
 pub(super) const OHIO: &str = "ohio";
 pub(super) const TOKYO: &str = "tokyo";
@@ -75,8 +77,8 @@ pub(super) fn section(title: &str) -> Guide {
 }
 
 /// Takes the first address, which is Ohio's if the answer has both.
-fn resolve(resolver: SocketAddr) -> Result<String, String> {
-    let answer = dns::ask(resolver, NAME)?;
+fn resolve(resolver: SocketAddr, name: &str) -> Result<String, String> {
+    let answer = dns::ask(resolver, name)?;
     answer.data.first().cloned().ok_or_else(|| answer.to_string())
 }
 
@@ -113,7 +115,8 @@ impl<'a> Shop<'a> {
         let resolver = self.resolver.address;
         let failed_writes = self.failed_writes.clone();
         Monitor::start(move || {
-            let result = resolve(resolver).and_then(|host| postgres::query(&host, "INSERT INTO orders DEFAULT VALUES"));
+            let result = resolve(resolver, REGIONAL_NAME)
+                .and_then(|host| postgres::query(&host, "INSERT INTO orders DEFAULT VALUES"));
             failed_writes.fetch_add(result.is_err().into(), SeqCst);
             thread::sleep(PAUSE);
             Ok(())
@@ -208,7 +211,7 @@ impl<'a> Shop<'a> {
     pub(super) fn rebuild(&mut self, site: &str) {
         self.stop_database(site);
         // The system's resolver does not know the name.
-        let primary = wait_for("the name resolves", || resolve(self.resolver.address));
+        let primary = wait_for("the name resolves", || resolve(self.resolver.address, NAME));
         self.database(site).run(&section("3. Rebuild the old primary").commands.join("\n").replace(NAME, &primary));
         self.start_database(site);
         self.until_replicated(site);
@@ -222,7 +225,8 @@ impl<'a> Shop<'a> {
         let stale = self.address(OHIO);
         let is_pinned = self.is_pinned.clone();
         let is_ready = move || matches!(request(admin, "GET", "/readyz", None), Ok((200, _)));
-        let leads_to_ohio = move || dns::ask_from(machine, server, NAME).is_ok_and(|one| one.data.contains(&stale));
+        let has_ohio = move |name| dns::ask_from(machine, server, name).is_ok_and(|one| one.data.contains(&stale));
+        let leads_to_ohio = move || has_ohio(NAME) || has_ohio(REGIONAL_NAME);
         Monitor::start(move || {
             // The test may restart the server between two requests.
             let is_wrong =

@@ -2,7 +2,8 @@
 //!
 //! 1. Servers that are in contact and have equal probe results serve the same tier within 5 s, unless they report that
 //!    they dispute a pin.
-//! 2. No server of a site that has stored a pin answers with the primary until a person acts.
+//! 2. No server of a site that has stored a pin answers with the primary until a person acts, at the global or the
+//!    regional name.
 //! 3. While the primary is healthy and a replica runs at its site, cutting off the standby's site never changes the
 //!    answers of the primary's site.
 //! 4. No failover waits for anything but the server's own probes.
@@ -13,7 +14,7 @@ mod replica;
 mod scenarios;
 
 use mcdns_model::traffic::Failback;
-use network::{Network, PRIMARY, Pod, STANDBY};
+use network::{Network, PRIMARY, Pod, REGIONAL, STANDBY};
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::world::{PORT, name_of};
@@ -196,12 +197,15 @@ impl Network {
     fn check_primary_is_out(&self) {
         self.check_no_pod_answers_with_primary();
         assert!(!self.published().contains(&PRIMARY));
+        assert!(!self.published_in_region().contains(&PRIMARY));
     }
 
     fn check_no_pod_answers_with_primary(&self) {
         for (pod, replica) in self.replicas.iter().filter(|(_, replica)| replica.is_ready()) {
-            let addresses = replica.process.server.query(&name_of("web")).unwrap_or_default();
-            assert!(!addresses.contains(&self.world.address(PRIMARY)), "{pod:?} answers with the primary");
+            for name in ["web", REGIONAL] {
+                let addresses = replica.process.server.query(&name_of(name)).unwrap_or_default();
+                assert!(!addresses.contains(&self.world.address(PRIMARY)), "{pod:?} has the primary at {name}");
+            }
         }
     }
 

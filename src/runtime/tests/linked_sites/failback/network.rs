@@ -31,6 +31,8 @@ use crate::{
 pub(super) const PRIMARY: usize = 0;
 /// The site of the second tier.
 pub(super) const STANDBY: usize = 1;
+/// The regional name of the Service `web`. All sites are in that region.
+pub(super) const REGIONAL: &str = "web.shop.galactic.svc.earth.example.com";
 /// The seconds for which servers with equal inputs may differ: five, and one step of this simulation.
 const AGREEMENT: u64 = 6;
 /// The seconds after which the lease of a crashed leader expires.
@@ -281,6 +283,11 @@ impl Network {
         published(&self.provider, &name_of("web")).into_iter().map(site_of).collect()
     }
 
+    /// Returns the sites whose addresses the provider has at the regional name.
+    pub(super) fn published_in_region(&self) -> BTreeSet<usize> {
+        published(&self.provider, &name_of(REGIONAL)).into_iter().map(site_of).collect()
+    }
+
     /// Advances one second, and checks the invariants.
     pub(super) fn tick(&mut self) {
         self.advance();
@@ -389,7 +396,12 @@ impl Network {
             if *since + 1 == self.world.elapsed.as_secs() && self.world.down_hosts.contains(&pod.0) {
                 *since += 1;
             }
-            assert!(*since == self.world.elapsed.as_secs() || *answer != Some(PRIMARY), "{pod:?} ignores {pin:?}");
+            let regional = self.replicas[pod].process.server.query(&name_of(REGIONAL)).unwrap_or_default();
+            // Swapped tiers make the pin void, and the old primary a standby, which regional names have.
+            let is_void = *self.policy.failover.tiers[0].clusters[0] != *SITES[PRIMARY];
+            let is_in_region = !is_void && regional.contains(&self.world.address(PRIMARY));
+            let has_primary = *answer == Some(PRIMARY) || is_in_region;
+            assert!(*since == self.world.elapsed.as_secs() || !has_primary, "{pod:?} ignores {pin:?}");
         }
     }
 
