@@ -17,7 +17,7 @@ use mcdns_model::{
     Routing,
     check::shorten,
     collections::SortedSet,
-    discovery::{RoutingKind, SetClients},
+    discovery::{RoutingKind, SetClients, weight_of_set},
     steering::ClusterTarget,
 };
 use mcdns_plan::{RecordSet, RoutedSet, type_family};
@@ -47,7 +47,7 @@ impl Translator<'_> {
             return self.adjusted(name, &annotations.adjustments);
         }
         if is_named_target || has_only_pools(name) {
-            return self.with_sets(name, &annotations.sets, has_foreign_records);
+            return self.with_sets(name, annotations, has_foreign_records);
         }
         let mut translation = self.translate(name)?;
         let why = "the routing annotations have no effect, because the name also has addresses of another source";
@@ -58,9 +58,10 @@ impl Translator<'_> {
     fn with_sets(
         &self,
         name: &RoutedName,
-        sets: &[AnnotatedSet],
+        annotations: &NameAnnotations,
         has_foreign_records: bool,
     ) -> Result<Translation, Unpublishable> {
+        let sets = &annotations.sets;
         check_identifiers(sets)?;
         let is_alone = !has_foreign_records
             && !name.wanted.is_apex()
@@ -77,6 +78,9 @@ impl Translator<'_> {
         // Like external-dns, drop the properties that do not apply, such as `aws-evaluate-target-health` on a CNAME.
         let mut translated = self.routed(&entries, Origin::Annotations, &mut Vec::new())?;
         withhold_dead_ipv6(&mut translated, sets);
+        if annotations.withholds_ipv6 {
+            withhold_standby_ipv6(&mut translated, sets);
+        }
         self.translate_with(name, Some(translated))
     }
 
@@ -115,6 +119,17 @@ fn withhold_dead_ipv6(translated: &mut Vec<RecordSet>, sets: &[AnnotatedSet]) {
         if covered.any(|set| !translated.iter().any(|one| is_ipv6_of(one, set))) {
             translated.retain(|one| !is_ipv6_of(one, dead));
         }
+    }
+}
+
+/// Removes the AAAA records if only standbys have any. An alias of a preferred set has the type AAAA too, and so keeps
+/// the clients from the standbys until Route 53 fails over.
+fn withhold_standby_ipv6(translated: &mut Vec<RecordSet>, sets: &[AnnotatedSet]) {
+    let standbys = sets.iter().filter(|set| weight_of_set(&set.routing) == Ok(Some(0)));
+    let standbys: SortedSet<_> = standbys.map(|set| &set.routing.set_identifier).collect();
+    let mut ipv6 = translated.iter().filter(|set| set.record_type == RecordType::AAAA);
+    if ipv6.all(|set| set.identifier.as_ref().is_some_and(|identifier| standbys.contains(&identifier))) {
+        translated.retain(|set| set.record_type != RecordType::AAAA);
     }
 }
 

@@ -246,11 +246,28 @@ fn weighted(load_balancer: &str, identifier: &str, weight: u8) -> String {
 #[case::cnames(CDN, OTHER_LB, "CNAME:blue=100 shop.cdn.test., CNAME:green=0 lb.cloud.test.")]
 #[case::beside_addresses(CDN, "52.0.0.2", "A:blue=100 52.9.0.3, A:green=0 52.0.0.2")]
 #[case::beside_an_aws_name(CDN, TOKYO_LB, &format!("CNAME:blue=100 shop.cdn.test., CNAME:green=0 {TOKYO_LB}."))]
+#[case::ipv6_only_at_the_standby("52.0.0.1", "52.0.0.2,2600::2", "A:blue=100 52.0.0.1, A:green=0 52.0.0.2")]
+#[case::ipv6_at_both(
+    "52.0.0.1,2600::1",
+    "52.0.0.2,2600::2",
+    "A:blue=100 52.0.0.1, A:green=0 52.0.0.2, AAAA:blue=100 2600::1, AAAA:green=0 2600::2"
+)]
 #[case::several_hosts("shop.cdn.test,lb.cloud.test", CDN, "A:blue=100 52.9.0.3 52.9.0.4, A:green=0 52.9.0.3")]
 #[tokio::test]
 async fn sets_have_the_shape_of_external_dns(#[case] blue: &str, #[case] green: &str, #[case] expected: &str) {
     let mut clusters = Clusters::of(&[&weighted(blue, "blue", 100), &weighted(green, "green", 0)]);
     assert_eq!(Zone::new().settle(&mut clusters).await, expected);
+}
+
+#[tokio::test]
+async fn the_ipv6_of_a_superseded_primary_sends_no_client_to_the_standby() {
+    let mut clusters = Clusters::of(&[
+        "52.0.0.1 set-identifier=old aws-failover=PRIMARY",
+        "52.0.0.2,2600::2 set-identifier=standby aws-failover=SECONDARY",
+    ]);
+    clusters.put("b", "young", &format!("52.0.0.3,2600::3 hostname={HOST} set-identifier=young aws-failover=PRIMARY"));
+    let sets = Zone::new().settle(&mut clusters).await;
+    assert!(sets.contains("52.0.0.1") && !sets.contains("AAAA"), "{sets}");
 }
 
 #[tokio::test]

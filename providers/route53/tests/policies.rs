@@ -160,7 +160,7 @@ async fn load_balancers_fail_over_without_health_checks() {
     for owner in ["example.com.", "\\052.example.com."] {
         assert_eq!(fixture.answers(owner, "A", "", ""), format!("{OHIO_LB}. 100%"));
         assert_eq!(fixture.answers(owner, "A", "", OHIO_LB), format!("{TOKYO_LB}. 100%"));
-        assert_eq!(fixture.answers(owner, "AAAA", "", ""), format!("{TOKYO_LB}. 100%"), "only the standby has IPv6");
+        assert_eq!(fixture.answers(owner, "AAAA", "", ""), " 100%", "only the standby has IPv6");
     }
     assert!(limitations(&writer).contains("cannot send another host"), "{}", limitations(&writer));
     assert_eq!(fixture.service.health_checks().len(), 0);
@@ -208,14 +208,20 @@ async fn each_family_fails_over_alone(#[values(managed(), json!({}))] section: V
     fixture.assert_no_gap(&[GLOBAL]);
 }
 
+#[rstest]
 #[tokio::test]
-async fn a_standby_answers_a_family_that_the_primary_lacks_until_it_is_down() {
+async fn a_standby_gets_ipv6_only_while_a_primary_without_it_is_down(#[values(managed(), json!({}))] section: Value) {
     let federation = Federation::service("a r 52.0.0.1; b r 52.0.0.2 2600::2");
-    let (fixture, mut writer) = published(&federation, policy("check tiers=a"), &managed()).await;
-    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", ""), "2600::2 100%");
-    federation.fail(&["52.0.0.2", "2600::2"]);
+    let (fixture, mut writer) = published(&federation, policy("check tiers=a"), &section).await;
+    assert_eq!(fixture.global(""), "1 100%");
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", ""), " 100%");
+    federation.fail(&["52.0.0.1"]);
     writer.settle(&federation).await;
-    assert_eq!((fixture.global(""), fixture.answers(GLOBAL, "AAAA", "", "")), ("1 100%".into(), " 100%".into()));
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", "52.0.0.1"), "2600::2 100%");
+    federation.fail(&[]);
+    writer.settle(&federation).await;
+    assert_eq!(fixture.answers(GLOBAL, "AAAA", "", ""), " 100%");
+    fixture.assert_no_gap(&[GLOBAL]);
 }
 
 fn checked(change: impl FnOnce(&mut CheckPolicy)) -> impl FnOnce(&mut Policy) {

@@ -403,6 +403,7 @@ impl EvaluationAtName<'_> {
 
     fn active_tiers(&self) -> String {
         self.by_family(|family| match family.active_tiers {
+            None if family.is_withheld => "no answer, because the preferred pools serve without it".to_owned(),
             None => "no tier has a healthy pool".to_owned(),
             Some((first, last)) if first == last => format!("tier {} is active", first + 1),
             Some((first, last)) => {

@@ -29,6 +29,8 @@ pub struct NameAnnotations {
     pub hosted_zones: Vec<Option<String>>,
     /// Whether a TrafficPolicy steers the name, so that only the choice of a hosted zone applies.
     pub is_steered: bool,
+    /// Whether the preferred objects serve without IPv6, so that their standbys must not get its clients.
+    pub withholds_ipv6: bool,
     /// mcdns's own answer as weighted sets, to publish while the annotations cannot be.
     pub fallback: Vec<AnnotatedSet>,
     /// The targets of all objects that can serve, and those in mcdns's own answer.
@@ -68,6 +70,7 @@ impl ServedView<'_> {
         }
 
         let computed = self.layer.context().compute(&key, false)?;
+        annotations.withholds_ipv6 = computed.traffic.published.withholds_ipv6();
         for set in computed.traffic.published_sets().into_iter().filter(|set| !set.targets.is_empty()) {
             annotations.sets.push(AnnotatedSet {
                 routing: set.routing,

@@ -114,11 +114,14 @@ impl AudienceResult {
         with_standbys: bool,
     ) -> Vec<RoutedPool> {
         let mut entries = Vec::new();
-        for family in decision.families.iter().filter(|family| family.has_answer()) {
+        for family in &decision.families {
             let coverage = self.source_of(decision, family, coverage);
+            let is_level = matches!(*coverage, Coverage::Level { .. });
+            if !is_level && !family.has_answer() {
+                continue;
+            }
             let pools: Vec<_> = if with_standbys {
                 let located = family.pools().filter(|(index, _)| coverage.includes(&self.pools[*index]));
-                let is_level = matches!(*coverage, Coverage::Level { .. });
                 located.filter(|(_, decided)| decided.is_in_levels() || decided.is_reserve() && !is_level).collect()
             } else {
                 self.remaining_at(family, &coverage).into_iter().map(|one| (one.index, one.decided)).collect()
@@ -385,6 +388,11 @@ fn decide_unchecked(decider: Decider<'_>, health: &HealthView, published: &Decis
     // pools that are no longer in the IPv4 answer.
     if has_only_ipv4(published) {
         decision.families.pop();
+    } else if let ([_, ipv6], [_, answering]) = (&mut decision.families[..], &published.families[..])
+        && ipv6.is_withheld
+    {
+        // The preferred pools fail, so the IPv6 addresses of their standbys are in use.
+        ipv6.clone_from(answering);
     }
     decision
 }

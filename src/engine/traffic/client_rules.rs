@@ -64,13 +64,13 @@ pub(crate) fn leaves(rule: &ClientRule, pools: &[Pool], own: &Decision, general:
     }
     let can_serve = |family: &FamilyDecision| {
         let mut serving = family.pools().filter(|(_, decided)| decided.is_serving());
-        serving.any(|(index, decided)| decided.replaces.iter().chain([&index]).any(|index| pools[*index].weight > 0))
+        serving.any(|(index, decided)| decided.has_weight(index, pools))
     };
     let serves_elsewhere = |family: &FamilyDecision| family.pools().any(|(_, decided)| decided.is_serving());
     if !own.families.iter().any(can_serve) {
         return general.families.iter().any(serves_elsewhere);
     }
-    let mut lost = own.families.iter().filter(|family| !can_serve(family));
+    let mut lost = own.families.iter().filter(|family| !family.is_withheld && !can_serve(family));
     lost.any(|lost| general.families.iter().any(|other| other.family == lost.family && serves_elsewhere(other)))
 }
 
@@ -90,7 +90,8 @@ impl AudienceResult {
 
     fn fault(&self, rule: &ClientRule) -> Option<RuleFault> {
         let decision = self.own();
-        let is_down = |family: &FamilyDecision| !family.pools().any(|(_, decided)| decided.is_serving());
+        let is_down =
+            |family: &FamilyDecision| !family.is_withheld && !family.pools().any(|(_, decided)| decided.is_serving());
         if !self.has_all_pools {
             None
         } else if self.pools.is_empty() {

@@ -13,7 +13,7 @@ use mcdns_dns::{Rrset, Ttl};
 use mcdns_model::{
     ClusterName, NamespacedName, Timestamp,
     check::{Finding, Reason, Severity},
-    collections::{SortedMap, StableSort as _},
+    collections::SortedMap,
     steering::Terms,
     traffic::{
         BestCluster, CheckPolicy, Decision, DrainEffect, Failback, Family, FamilyDecision, HealthView, Pool,
@@ -149,8 +149,7 @@ impl Evaluation {
         })
     }
 
-    /// Warns if only standby pools have addresses of one family. Clients that prefer this family never reach the
-    /// preferred pools.
+    /// Warns if only standby pools have IPv4 addresses. Clients without IPv6 never reach the preferred pools.
     pub(crate) fn family_finding(&self) -> Option<Finding> {
         if self.source.is_none() && !self.has_record_sets() {
             return None;
@@ -162,9 +161,8 @@ impl Evaluation {
         }
         let rank = |pool: &Pool| (pool.tier, pool.weight == 0);
         let best = |family: Family| pools.iter().filter(|pool| family.may_be_in(pool)).min_by_key(|pool| rank(pool));
-        let mut firsts = [(best(Family::V4)?, Family::V4), (best(Family::V6)?, Family::V6)];
-        firsts.stable_sort_by_key(|(pool, _)| rank(pool));
-        let [(preferred, _), (standby, family)] = firsts;
+        let preferred = best(Family::V6)?;
+        let standby = best(Family::V4)?;
         (rank(preferred) < rank(standby) && families.iter().all(FamilyDecision::has_answer)).then(|| {
             let field = if preferred.tier < standby.tier { "spec.failover.tiers" } else { "spec.weights" };
             let rule = match &self.source {
@@ -173,11 +171,9 @@ impl Evaluation {
             };
             let preferred = preferred.label();
             let standby = standby.label();
-            let message = format!(
-                "{rule} prefers {preferred}, which has no {family} address, so {family} \
-                 clients go to {standby}"
-            );
-            let help = format!("give {preferred} an {family} address, or remove those of the other pools");
+            let message =
+                format!("{rule} prefers {preferred}, which has no IPv4 address, so IPv4 clients go to {standby}");
+            let help = format!("give {preferred} an IPv4 address, or remove those of the other pools");
             Finding::new(Reason::FamilyOnlyInStandby, message).with_severity(Severity::Warning).help(help)
         })
     }

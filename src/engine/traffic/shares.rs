@@ -46,8 +46,16 @@ impl AudienceResult {
     /// Returns the percentage of each pool if all were healthy, and none cordoned or drained.
     pub(crate) fn wanted_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<f64> {
         let mut shares = vec![0.0; self.pools.len()];
-        let families = self.own().families.iter().map(|one| self.preferred(one.family, coverage));
-        self.divide(100.0, families, coverage, client, &mut shares);
+        let mut families: Vec<_> = self.own().families.iter().map(|one| self.preferred(one.family, coverage)).collect();
+        let is_level = matches!(coverage, Coverage::Level { .. });
+        let rank = |one: &ShareCandidate<'_>| (if is_level { 0 } else { self.pools[one.index].tier }, one.weight == 0);
+        // A standby gets no IPv6 traffic while the preferred pools serve without it.
+        if let [ipv4, ipv6] = &mut families[..]
+            && let Some(preferred) = ipv4.first()
+        {
+            ipv6.retain(|one| rank(one) <= rank(preferred));
+        }
+        self.divide(100.0, families.into_iter(), coverage, client, &mut shares);
         shares
     }
 

@@ -225,7 +225,7 @@ reasons! {
         CountriesUnknown = "countries-unknown",
         /// The networks of a client rule cover a whole address family, so they override all countries and continents.
         CatchAllRule = "catch-all-rule",
-        /// Only standbys or pools of weight 0 have an address family, so they get all of its traffic.
+        /// Only standbys or pools of weight 0 have IPv4 addresses, so they get all IPv4 traffic.
         FamilyOnlyInStandby = "family-only-in-standby",
         /// The objects of a name have both public and private addresses, and no view separates them.
         MixedAddresses = "mixed-addresses",

@@ -1,8 +1,8 @@
 //! Decides which pools of a record answer. These are the steps of traffic management that do not depend on the client,
 //! and they run for each address family.
 //!
-//! Each step removes pools: a pin, health, drains, `minEndpoints`, failover tiers, and then the roles of record
-//! sets (see `places.rs`). A pool that no step has removed is *live*.
+//! Each step removes pools: a pin, health, drains, `minEndpoints`, failover tiers, the roles of record sets (see
+//! `places.rs`), and then IPv6 that only standbys have. A pool that no step has removed is *live*.
 //!
 //! The health step ranks pools into *classes* (see `class.rs`), and keeps the best class. If no
 //! address passes its check, the family *fails open*: it answers with failing addresses instead of none. A `view` here
@@ -58,6 +58,8 @@ pub struct FamilyDecision {
     pub family: Family,
     /// Whether the check is ignored because none of its addresses passes.
     pub failed_open: bool,
+    /// Whether it has no answer because the preferred pools serve without it. Only IPv6 is ever withheld.
+    pub is_withheld: bool,
     /// The first and the last active tier.
     pub active_tiers: Option<(usize, usize)>,
     /// One entry for each pool; `None` for one that has only the other family.
@@ -93,7 +95,8 @@ pub enum Removal {
     Drained(Option<ClusterName>),
     /// It has fewer ready endpoints than `minEndpoints`, and another pool has enough.
     Scarce,
-    /// Its weight is 0, so it must not take over from a pool that was removed only for its number of endpoints.
+    /// Its weight is 0, so it must not take over from a pool that was removed only for its number of endpoints, or
+    /// that serves without IPv6.
     Weightless {
         /// Whether that pool is in the same region.
         is_near: bool,
@@ -140,6 +143,7 @@ impl<'a> Decider<'a> {
             remove_failing_pools(&mut families, view);
         }
         let sets = assign_places(&mut families, self.pools, drains);
+        withhold_ipv6_of_standbys(&mut families, self.pools);
         Decision::of(families, effects, sets)
     }
 
@@ -188,6 +192,11 @@ impl Decision {
     /// Whether the check is ignored for any family.
     pub fn failed_open(&self) -> bool {
         self.families.iter().any(|one| one.failed_open)
+    }
+
+    /// Whether the preferred pools serve without IPv6, so that the standbys that have it are left out.
+    pub fn withholds_ipv6(&self) -> bool {
+        self.families.iter().any(|one| one.is_withheld)
     }
 
     /// Returns the family that has failed open while the other one is healthy.
@@ -247,9 +256,7 @@ fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
     // As in `keep_best_class`, IPv6 leaves the pools that IPv4 has left.
     let mut removed = BTreeSet::new();
     for family in families {
-        let has_weight = |index: usize, pool: &PoolDecision| {
-            pool.replaces.iter().chain([&index]).any(|index| pools[*index].weight > 0)
-        };
+        let has_weight = |index: usize, pool: &PoolDecision| pool.has_weight(index, pools);
         let live = || family.pools().filter(|(_, pool)| pool.is_live());
         let best = live().min_by_key(|(index, pool)| (!has_weight(*index, pool), pool.class));
         let Some(best) = best.and_then(|(_, pool)| pool.class) else { continue };
@@ -267,6 +274,33 @@ fn prefer_more_endpoints(families: &mut [FamilyDecision], pools: &[Pool]) {
             }
         }
     }
+}
+
+/// Empties the IPv6 answer if the pools that answer for IPv4 have no IPv6 address, and only their standbys do. Dual-stack
+/// clients prefer IPv6 (RFC 6724), so the standbys would get most of the traffic.
+///
+/// IPv4 is never withheld, because most clients cannot do without it.
+pub(super) fn withhold_ipv6_of_standbys(families: &mut [FamilyDecision], pools: &[Pool]) {
+    let [ipv4, ipv6] = families else { return };
+    let preferred = ipv4.answering(pools);
+    let Some(last) = preferred.iter().map(|(_, rank)| *rank).max() else { return };
+    let lacks_ipv6 = preferred.iter().all(|(index, _)| !Family::V6.is_in(&pools[*index]));
+    let has_pool = ipv6.pools().any(|(_, pool)| matches!(pool.removal, None | Some(Removal::Standby)));
+    let has_only_standbys = has_pool && ipv6.answering(pools).iter().all(|(_, rank)| *rank > last);
+    let is_healthier = ipv6.is_serving() && !ipv4.is_serving();
+    if !lacks_ipv6 || !has_only_standbys || is_healthier {
+        return;
+    }
+    let (last_tier, _) = last;
+    for (decided, pool) in ipv6.pools.iter_mut().zip(pools) {
+        let Some(decided) = decided.as_mut().filter(|decided| decided.is_live()) else { continue };
+        let is_near = preferred.iter().any(|(index, _)| pools[*index].location.region == pool.location.region);
+        decided.removal =
+            Some(if decided.tier > last_tier { Removal::Standby } else { Removal::Weightless { is_near } });
+    }
+    ipv6.is_withheld = true;
+    ipv6.failed_open = false;
+    ipv6.active_tiers = None;
 }
 
 /// Returns what the policy's check says about the addresses that a pool has in one family.
@@ -317,7 +351,7 @@ impl FamilyDecision {
     fn new(family: Family, decider: &Decider<'_>, view: Option<&HealthView>) -> Self {
         let best = decider.best_cluster;
         let pools = decider.pools.iter().map(|pool| PoolDecision::new(pool, family, best, view)).collect();
-        Self { family, failed_open: false, active_tiers: None, pools }
+        Self { family, failed_open: false, is_withheld: false, active_tiers: None, pools }
     }
 
     /// Returns what happens to a pool, unless it has only the other family.
@@ -337,6 +371,21 @@ impl FamilyDecision {
 
     fn is_healthy(&self) -> bool {
         !self.failed_open && self.has_answer()
+    }
+
+    fn is_serving(&self) -> bool {
+        self.pools.iter().flatten().any(PoolDecision::is_serving)
+    }
+
+    /// Returns the index and the rank of each pool that gets traffic. A rank is the tier, and whether the weight is 0.
+    fn answering(&self, pools: &[Pool]) -> Vec<(usize, (usize, bool))> {
+        let live = self.pools().filter(|(_, pool)| pool.is_live());
+        let mut ranked: Vec<_> =
+            live.map(|(index, pool)| (index, (pool.tier, !pool.has_weight(index, pools)))).collect();
+        if ranked.iter().any(|(_, (_, is_weightless))| !is_weightless) {
+            ranked.retain(|(_, (_, is_weightless))| !is_weightless);
+        }
+        ranked
     }
 
     /// Removes the pools of the tiers before `tier`, and clears their class, so that they do not answer even if all
@@ -443,7 +492,7 @@ impl FamilyDecision {
             *placed += 1;
         }
         let healthy_tiers = || tiers.iter().filter(|(_, (healthy, _))| *healthy > 0).map(|(tier, _)| *tier);
-        let is_served = self.pools.iter().flatten().any(PoolDecision::is_serving);
+        let is_served = self.is_serving();
         let undelayed = healthy_tiers().find(|tier| is_served && !delays.contains_key(tier));
         let Some(first) = undelayed.or_else(|| healthy_tiers().next()) else { return };
         let mut last = first;
@@ -523,9 +572,14 @@ impl PoolDecision {
         )
     }
 
-    /// Whether only `minEndpoints` keeps the pool out, so that it would answer if the others failed.
+    /// Whether only `minEndpoints` or its weight keeps the pool out, so that it would answer if the others failed.
     pub fn is_reserve(&self) -> bool {
         matches!(self.removal, Some(Removal::Scarce | Removal::Weightless { .. }))
+    }
+
+    /// Whether the pool with this index has a weight above 0, or has taken over from one that has.
+    pub fn has_weight(&self, index: usize, pools: &[Pool]) -> bool {
+        self.replaces.iter().chain([&index]).any(|index| pools[*index].weight > 0)
     }
 
     fn tier_health(&self) -> TierHealth {

@@ -41,8 +41,8 @@ impl Family {
 
     /// Whether this family has failed over if the tier `active` answers.
     ///
-    /// It has not if all earlier pools lack the family, as when IPv6 uses the second tier because the first has only
-    /// IPv4.
+    /// It has not if all earlier pools lack the family, as when IPv4 uses the second tier because the first has only
+    /// IPv6.
     pub fn has_left_first_tier(self, active: usize, pools: &[Pool]) -> bool {
         let earlier = pools.iter().filter(|pool| pool.tier < active);
         active > 0 && earlier.map(|pool| self.may_be_in(pool)).max() != Some(false)

@@ -19,8 +19,8 @@
 //! pools that have enough. If all checks fail, the minimum has no effect.
 //!
 //! If a dual-stack primary fails completely or lacks endpoints, and the standby has only IPv4, the AAAA answer is
-//! empty. Both families leave a client rule together, and the `to` of a drain applies among the pools that the rule's
-//! clients then get.
+//! empty. It is also empty while a primary without IPv6 serves. Both families leave a client rule together, and the `to`
+//! of a drain applies among the pools that the rule's clients then get.
 
 mod added_field;
 mod answer;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Decider, Failback, Family, HealthView, Pool,
+    decision::withhold_ipv6_of_standbys,
     failback::{DelayInputs, Delays, SharedTiers},
 };
 use crate::{Timestamp, collections::CollectBTree as _};
@@ -48,9 +49,10 @@ impl HealthView {
         now: Timestamp,
     ) -> Option<Timestamp> {
         let failover = &decider.policy.failover;
-        let mut states = Vec::new();
+        let mut families = decider.classify(self);
+        let mut all_delays = Vec::new();
         let mut deadlines = Vec::new();
-        for mut decision in decider.classify(self) {
+        for decision in &mut families {
             let before = self.tiers_of(decision.family);
             let passive =
                 if failover.failback == Failback::Manual { decision.passive_tiers() } else { BTreeSet::new() };
@@ -65,10 +67,18 @@ impl HealthView {
             };
             let (delays, deadline) = inputs.advance(before.delays());
             decision.fail_over(failover, &delays);
-            states.push(TierState::new(&delays, decision.active_tiers));
+            all_delays.push(delays);
             deadlines.extend(deadline);
         }
-        let mut states = states.into_iter();
+        withhold_ipv6_of_standbys(&mut families, decider.pools);
+        if let ([ipv4, ipv6], [_, delays]) = (&families[..], &mut all_delays[..])
+            && let Some((first, _)) = ipv4.active_tiers
+            && ipv6.is_withheld
+        {
+            // The clients of IPv6 have not left the tiers that IPv4 uses, so those need no failback.
+            delays.retain(|tier, _| *tier < first);
+        }
+        let mut states = families.iter().zip(&all_delays).map(|(one, delays)| TierState::new(delays, one.active_tiers));
         self.tiers = states.next().unwrap_or_default();
         self.ipv6 = states.next().filter(|ipv6| *ipv6 != self.tiers).map(Box::new);
         deadlines.into_iter().min()

@@ -148,11 +148,6 @@ impl Judge {
         now.may_be_frozen() && !now.routing(object).is_location() && self.unanswered.contains(country)
     }
 
-    /// traffic-policy.md: "If only a standby has IPv6, it gets all IPv6 traffic."
-    fn has_only_standby_ipv6(now: &Situation<'_>) -> bool {
-        now.primaries().any(|(_, object)| !object.shape.has_ipv6())
-    }
-
     /// publishing.md: "Route 53 deletes a name 30 seconds after it has lost its last address."
     fn is_deleted(now: &Situation<'_>) -> bool {
         now.name.all().next().is_none()
@@ -191,9 +186,8 @@ impl Judge {
     }
 
     fn reaches_standby(&self, now: &Situation<'_>, answers: &Answers) -> bool {
-        let ipv6 = answers.ipv6.iter().filter(|_| !Self::has_only_standby_ipv6(now));
         let is_standby = |cluster: usize| now.name.objects[cluster].is_some_and(|one| now.is_standby(cluster, &one));
-        let mut standbys = answers.ipv4.iter().chain(ipv6).filter(|(cluster, _)| is_standby(*cluster));
+        let mut standbys = answers.ipv4.union(&answers.ipv6).filter(|(cluster, _)| is_standby(*cluster));
         now.primaries().next().is_some() && standbys.any(|(cluster, _)| !self.keeps_frozen_share(now, *cluster))
     }
 

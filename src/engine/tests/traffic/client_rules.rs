@@ -56,7 +56,7 @@ impl Federation {
     }
 
     /// The answers of each rule at the global name.
-    fn by_rule(&self) -> String {
+    pub(super) fn by_rule(&self) -> String {
         let describe = |answer: RuleAnswer| match answer {
             RuleAnswer::Pools { answers, leaving_percent: 0 } => Self::describe(&answers),
             RuleAnswer::Pools { answers, leaving_percent } => {

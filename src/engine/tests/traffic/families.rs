@@ -9,16 +9,20 @@ use mcdns_engine::{
 };
 use mcdns_model::{
     RecordKind, Timestamp,
-    traffic::{AddressVerdict, Drain, DrainPhase, FailoverPolicy, Policy, ProbeResult},
+    traffic::{AddressVerdict, Drain, DrainPhase, Failback, FailoverPolicy, Policy, ProbeResult},
 };
 use proptest::{collection::vec, option, prelude::*, sample::select};
 use rstest::rstest;
 
-use super::{checked, federation, file_policy, host_policy, level, nginx, record, tiers, weights, with_policy};
+use super::{
+    checked, client_rules::rules, federation, file_policy, host_policy, level, nginx, record, tiers, weights,
+    with_policy,
+};
 use crate::federation::{Federation, base_objects};
 
 const DUAL: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2; c eu/eu1: 10.0.0.3, fd::3";
 const SPLIT: &str = "a us/us1: 10.0.0.1; b us/us2: fd::2";
+const IPV4_PRIMARY: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2, fd::2";
 const IPV4_STANDBY: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2";
 
 fn tiered() -> Policy {
@@ -57,7 +61,7 @@ fn shares(federation: &Federation) -> Vec<String> {
 #[case::ipv4_fails_open(DUAL, &["10.0.0.1", "10.0.0.2", "10.0.0.3"], "A 1, AAAA fd::1", NameState::FailedOpen)]
 #[case::ipv6_fails_open(IPV4_STANDBY, &["fd::1"], "A 1, AAAA fd::1", NameState::FailedOpen)]
 #[case::the_only_ipv4_pool_fails(SPLIT, &["10.0.0.1"], "A 1, AAAA fd::2", NameState::FailedOpen)]
-#[case::only_the_standby_has_ipv6(SPLIT, &[], "A 1, AAAA fd::2", NameState::Healthy)]
+#[case::only_the_standby_has_ipv6(SPLIT, &[], "A 1", NameState::Healthy)]
 #[case::ipv6_does_not_undo_a_failover(IPV4_STANDBY, &["10.0.0.1", "fd::1"], "A 2", NameState::FailedOver)]
 fn tiers_and_fail_open_hold_for_each_family(
     #[case] clusters: &str,
@@ -90,12 +94,46 @@ fn every_output_follows_the_failure_of_one_family() {
 #[rstest]
 #[case(tiered(), "spec.failover.tiers")]
 #[case(Policy { weights: Some(weights(&[("a", 1)])), ..checked() }, "spec.weights")]
-fn a_family_that_only_a_standby_has_is_answered_and_reported(#[case] policy: Policy, #[case] field: &str) {
-    let federation = with_policy("a us/us1: 10.0.0.1; b us/us2: 10.0.0.2, fd::2", policy.clone());
-    assert_eq!(federation.content(""), "A 1, AAAA fd::2");
-    let expected = format!("{field} of TrafficPolicy test/web prefers a, which has no IPv6 address");
+fn ipv4_that_only_a_standby_has_is_answered_and_reported(#[case] policy: Policy, #[case] field: &str) {
+    let federation = with_policy("a us/us1: fd::1; b us/us2: 10.0.0.2, fd::2", policy.clone());
+    assert_eq!(federation.content(""), "A 2, AAAA fd::1");
+    let expected = format!("{field} of TrafficPolicy test/web prefers a, which has no IPv4 address");
     assert!(federation.report().contains(&expected), "{}", federation.report());
     assert!(!with_policy(IPV4_STANDBY, policy).report().contains("prefers"));
+}
+
+#[rstest]
+#[case::tiers(tiered())]
+#[case::weight_0(Policy { weights: Some(weights(&[("a", 1)])), ..checked() })]
+fn a_standby_gets_ipv6_only_while_a_primary_without_it_is_down(#[case] policy: Policy) {
+    let mut federation = with_policy(IPV4_PRIMARY, policy);
+    assert_eq!(federation.content(""), "A 1");
+    assert_eq!(shares(&federation), ["A a 100"]);
+    assert_eq!(federation.content("eu"), "A 2, AAAA fd::2");
+    assert!(!federation.report().contains("prefers"), "{}", federation.report());
+    federation.fail(&["10.0.0.1"]);
+    assert_eq!(federation.content(""), "A 2, AAAA fd::2");
+    federation.fail(&["10.0.0.1", "10.0.0.2", "fd::2"]);
+    assert_eq!(federation.content(""), "A 1", "a wrong check moves no traffic");
+}
+
+#[test]
+fn a_rule_whose_preferred_pool_lacks_ipv6_keeps_its_clients() {
+    let clusters = format!("{IPV4_PRIMARY}; c us/us2: 10.0.0.3, fd::3");
+    let policy = Policy { failover: tiers("c | a | b"), client_rules: rules("leave a b"), ..checked() };
+    assert_eq!(with_policy(&clusters, policy).by_rule(), "a=1");
+}
+
+#[test]
+fn losing_the_only_primary_with_ipv6_makes_no_pin() {
+    let failover = FailoverPolicy { failback: Failback::Manual, ..tiers("a b | c") };
+    let mut federation = with_policy(&DUAL.replace(", fd::1", ""), Policy { failover, ..checked() });
+    federation.fail(&["10.0.0.2", "fd::2"]);
+    federation.wait_until(100);
+    assert_eq!(federation.content(""), "A 1");
+    federation.fail(&[]);
+    federation.wait_until(200);
+    assert_eq!(federation.content(""), "A 1 2, AAAA fd::2");
 }
 
 #[rstest]
@@ -213,6 +251,13 @@ fn address(cluster: usize, family: usize) -> String {
     format!("{}{}", ["10.0.0.", "fd::"][family], cluster + 1)
 }
 
+/// Whether no cluster in the A answer of the global name has an IPv6 address, for some of the clients.
+fn is_preferred_without_ipv6(federation: &Federation, has: &[[bool; 2]]) -> bool {
+    let steered = federation.engine.default_view().snapshot().steering().get(&global()).expect("steered");
+    let has_ipv6 = |name: &str| PLACES.iter().zip(has).any(|((cluster, _), has)| *cluster == name && has[1]);
+    steered.stages.iter().any(|stage| stage.pools.iter().all(|pool| !has_ipv6(&pool.name)))
+}
+
 fn any_policy() -> impl Strategy<Value = Policy> {
     let weights = option::of(select(vec![weights(&[("a", 3), ("b", 1)]), weights(&[("c", 1)])]));
     let fields = (select(vec!["", "a | b", "c | a", "b c"]), 0..=100_u8, 0..3_u64, weights);
@@ -255,15 +300,19 @@ proptest! {
                 if !(0..3).any(|index| has[index][family] && !is_down(index)) {
                     continue;
                 }
+                let may_be_withheld = family == 1 && is_preferred_without_ipv6(&federation, &has);
                 for (at, located) in [("", 0..3), ("us", 0..2), ("us1.us", 0..1), ("us2.us", 1..2), ("eu", 2..3)] {
                     if !has[located].iter().any(|has| has[family]) {
                         continue;
                     }
                     let content = federation.rrsets_at(&level(at));
                     let rrset = content.iter().find_map(|line| line.strip_prefix(&format!("{record_type} ")));
-                    prop_assert!(rrset.is_some() || content[0].starts_with("CNAME"), "{at}: {content:?}");
                     let is_failing = |address: &str| failing.iter().any(|one| one == address);
                     prop_assert!(!passes(family) || !rrset.unwrap_or_default().split(' ').any(is_failing));
+                    if may_be_withheld {
+                        continue;
+                    }
+                    prop_assert!(rrset.is_some() || content[0].starts_with("CNAME"), "{at}: {content:?}");
                     let steered = federation.engine.default_view().snapshot().steering().get(&level(at).parse().unwrap());
                     for stage in steered.iter().flat_map(|steered| &steered.stages) {
                         let mut rrsets = stage.pools.iter().flat_map(|pool| &pool.rrsets);

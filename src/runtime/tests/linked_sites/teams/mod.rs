@@ -1,7 +1,7 @@
 //! Three application teams share the zone, and one at a time does its ordinary work. Meanwhile the Pods of mcdns are
 //! replaced, with and without state. After every turn of a site, these hold for its answers and for the provider:
 //!
-//! 1. **Denial.** No name is denied or deleted.
+//! 1. **Denial.** No name is denied or deleted. Only a primary without IPv6 leaves the AAAA answer empty.
 //! 2. **Ownership.** The answers of the other teams do not change, and no name has an address of another team.
 //! 3. **Standby.** For IPv4 and IPv6 separately, a standby gets no traffic while its primary is at least as healthy.
 //!
@@ -62,8 +62,13 @@ type Restart = (usize, bool);
 fn step() -> impl Strategy<Value = (usize, Action, Vec<Option<Restart>>)> {
     let tier = || select(&[Tier::Primary, Tier::Primary, Tier::Standby]);
     let claim = (SHOP..=BLOG, select(&[Claim::Annotation, Claim::Record]));
-    let mistake =
-        select(&[Mistake::MisspellTier, Mistake::DeletePolicies, Mistake::WrongPort, Mistake::BlockIpv6Probes]);
+    let mistake = select(&[
+        Mistake::MisspellTier,
+        Mistake::DeletePolicies,
+        Mistake::WrongPort,
+        Mistake::BlockIpv6Probes,
+        Mistake::OmitIpv6,
+    ]);
     let action = prop_oneof![
         1 => tier().prop_map(Action::RollOut),
         1 => tier().prop_map(Action::Recreate),
@@ -205,7 +210,8 @@ impl Run {
                 let seen = || format!("at {time:?}, {location} has {answer:?} for {name}, not {expected:?}");
                 wrong.extend((answer.as_ref() != Some(&expected)).then(seen));
                 let Some(actor) = self.actor else { continue };
-                let Some(answer) = answer.as_ref().filter(|answer| !answer.is_empty()) else {
+                let may_be_empty = former.is_empty() || expected.is_empty();
+                let Some(answer) = answer.as_ref().filter(|answer| may_be_empty || !answer.is_empty()) else {
                     panic!("denial: {}", seen())
                 };
 
@@ -296,6 +302,11 @@ fn a_wrong_health_check_moves_no_traffic() {
 #[test]
 fn a_misspelt_tier_moves_no_traffic() {
     mistake_in_both_policies(Mistake::MisspellTier);
+}
+
+#[test]
+fn a_primary_without_ipv6_moves_no_traffic() {
+    mistake_in_both_policies(Mistake::OmitIpv6);
 }
 
 #[test]

@@ -55,6 +55,8 @@ pub(super) enum Mistake {
     WrongPort,
     /// The primary refuses probes over IPv6.
     BlockIpv6Probes,
+    /// The primary's load balancer has only IPv4. A team without a standby is not affected.
+    OmitIpv6,
 }
 
 /// The health of a team's Service in one cluster, best first.
@@ -143,9 +145,11 @@ impl Team {
     /// The expected answer while the load balancers that are newer than `before` wait for their first health check.
     pub(super) fn first_answer(&self, before: &Self, family: Family) -> BTreeSet<IpAddr> {
         let is_new = |site| before.pools.get(&site).is_none_or(|old| old.resolved != self.pools[&site].resolved);
+        let is_new = |site| is_new(site) || family == Family::V6 && before.lacks_ipv6(site) && !self.lacks_ipv6(site);
         let rank = |site: usize| (self.class(site, family, is_new(site)), self.standby() == Some(site));
         let best = self.pools.keys().map(|site| rank(*site)).min().unwrap();
         let pools = self.pools.iter().filter(|(site, _)| rank(**site) == best);
+        let pools = pools.filter(|(site, _)| family == Family::V4 || !self.lacks_ipv6(**site));
         pools.map(|(site, pool)| self.address(*site, pool.resolved, family)).collect()
     }
 
@@ -166,6 +170,10 @@ impl Team {
 
     fn blocks_probes(&self, site: usize) -> bool {
         self.mistake == Some(Mistake::BlockIpv6Probes) && self.standby() != Some(site)
+    }
+
+    fn lacks_ipv6(&self, site: usize) -> bool {
+        self.mistake == Some(Mistake::OmitIpv6) && self.standby().is_some_and(|standby| standby != site)
     }
 
     fn address(&self, site: usize, load_balancer: u8, family: Family) -> IpAddr {
@@ -203,7 +211,10 @@ impl Team {
     fn deploy(&self, world: &mut World, site: usize, pool: Pool) {
         let [ipv4, ipv6] = [Family::V4, Family::V6].map(|family| self.address(site, pool.resolved, family));
         let public = world.has_views.then(|| ipv4.to_string().replacen("10", "203", 1).parse().unwrap());
-        let addresses: Vec<IpAddr> = [ipv4].into_iter().chain(public).chain([ipv6]).collect();
+        let mut addresses: Vec<IpAddr> = [ipv4].into_iter().chain(public).collect();
+        if !self.lacks_ipv6(site) {
+            addresses.push(ipv6);
+        }
         world.refusing.extend(self.blocks_probes(site).then_some(ipv6));
         let load_balancer = if self.number == BLOG {
             let host = |number| format!("lb-{number}.{}.example.net", SITES[site]);

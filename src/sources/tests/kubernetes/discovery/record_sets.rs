@@ -510,9 +510,11 @@ fn an_invalid_weight_is_an_error(#[case] weight: &str, #[case] expected: &str) {
 }
 
 #[test]
-fn a_standby_that_alone_has_a_family_is_reported() {
+fn a_standby_that_alone_has_ipv4_is_reported() {
     let paris = Service { load_balancer: "2001:db8::2", ..PARIS };
     let files = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (paris, "set-identifier=b aws-weight=0")]);
+    assert_eq!(problems(&files), []);
+    let files = federation(&[(OHIO, "set-identifier=a aws-weight=0"), (paris, "set-identifier=b aws-weight=1")]);
     assert_eq!(problems(&files), [(Reason::FamilyOnlyInStandby, Severity::Warning)]);
 }
 
