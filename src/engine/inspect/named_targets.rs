@@ -42,7 +42,7 @@ impl<'a> Inspector<'a> {
             ),
             NoCname::Steered(policy) => (
                 format!("{name} is not a CNAME to its written target, because TrafficPolicy {policy} steers it"),
-                "for a CNAME, set only ttl, readiness and healthCheck in the policy",
+                "for a CNAME, set only ttl, readiness, healthCheck and maxAddresses in the policy",
             ),
             NoCname::TargetsDiffer(_) | NoCname::NotAlone | NoCname::OwnName | NoCname::Withdrawn => return None,
         };

@@ -45,8 +45,9 @@ impl Inspector<'_> {
         if let Some(policy) = self.layer.context().steering_policy(lead) {
             let message =
                 format!("the routing annotations have no effect at {host}, because TrafficPolicy {policy} steers it");
-            let finding = Finding::new(Reason::IgnoredAnnotation, message).with_severity(Severity::Info);
-            return Some(finding.help("to use them, set only ttl, readiness and healthCheck in the policy"));
+            let finding = Finding::new(Reason::IgnoredAnnotation, message).with_severity(Severity::Warning);
+            let help = "remove them, or set only ttl, readiness, healthCheck and maxAddresses in the policy";
+            return Some(finding.help(help));
         }
         let unreported = workload.contributing_exports().filter(|one| one.export.annotated == Annotated::Unreported);
         let clusters = list_clusters(unreported)?;

@@ -202,8 +202,8 @@ impl Policy {
         [target.clone()].into_iter().chain(object)
     }
 
-    /// Whether the policy says which pools get traffic. One that sets only `ttl`, `readiness` and `healthCheck` does not,
-    /// and leaves the annotations of external-dns in force.
+    /// Whether the policy says which pools get traffic. One that sets only `ttl`, `readiness`, `healthCheck` and
+    /// `maxAddresses` does not, and leaves the annotations of external-dns in force.
     pub fn steers(&self) -> bool {
         let Self {
             targets: _,
@@ -211,12 +211,12 @@ impl Policy {
             readiness: _,
             health_check: _,
             max_stale: _,
+            max_addresses: _,
             last_valid: _,
             failover,
             proximity,
             weights,
             affinity,
-            max_addresses,
             external_targets,
             client_rules,
         } = self;
@@ -224,7 +224,6 @@ impl Policy {
             || *proximity
             || weights.is_some()
             || *affinity != Affinity::None
-            || max_addresses.is_some()
             || !external_targets.is_empty()
             || !client_rules.is_empty()
     }

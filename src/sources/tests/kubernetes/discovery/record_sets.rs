@@ -402,7 +402,7 @@ fn a_named_target_stays_a_cname_until_a_policy_steers() {
     assert_eq!(published(&files), "");
 
     OHIO.set_ready(&mut files, true);
-    put_policy(&mut files, "web", "maxAddresses: 1");
+    put_policy(&mut files, "web", "proximity: {}");
     assert_eq!(published(&files), "A");
     assert!(problems(&files).contains(&(Reason::TargetResolved, Severity::Info)));
 }
@@ -425,11 +425,24 @@ fn targets_that_differ_are_named_in_a_note() {
 }
 
 #[test]
+fn a_limit_on_addresses_leaves_the_failover_roles_in_force() {
+    let mut files = federation(&[
+        (OHIO, "set-identifier=a aws-failover=PRIMARY"),
+        (PARIS, "set-identifier=b aws-failover=SECONDARY"),
+    ]);
+    let before = sets(&files);
+    put_policy(&mut files, "web", "maxAddresses: 4");
+    assert_eq!(sets(&files), before);
+    assert_eq!(answers(&files, HOST, 1), "1");
+    assert_eq!(problems(&files), []);
+}
+
+#[test]
 fn a_policy_that_steers_overrides_the_annotations() {
     let mut files = federation(&[(OHIO, "set-identifier=a aws-weight=1"), (PARIS, "set-identifier=b aws-weight=0")]);
-    put_policy(&mut files, "web", "maxAddresses: 2");
+    put_policy(&mut files, "web", "proximity: {}");
     assert_eq!((files.engine.default_view().annotations_at(&host()), answers(&files, HOST, 1)), (None, "1 2".into()));
-    assert_eq!(problems(&files), [(Reason::IgnoredAnnotation, Severity::Info)]);
+    assert_eq!(problems(&files), [(Reason::IgnoredAnnotation, Severity::Warning)]);
     files.remove("host/policy.yaml");
     files.wait(60);
     assert_eq!(sets(&files), "a=1:1 b=0:2");
