@@ -39,7 +39,8 @@ impl CommandState<'_> {
     }
 }
 
-/// Adds the other sites to the engine of a command. The engine must already have loaded the `local` objects.
+/// Adds the other sites to the engine of a command. The engine must already have loaded the `local` objects, except
+/// the policies: one that it has counts as accepted.
 pub fn load_sites(sites: &mut Sites, engine: &mut Engine, mut local: Vec<Observation>, now: Timestamp) {
     let namespace = &engine.facts().options().system_namespace;
     local.retain(|Observation { key, object }| {

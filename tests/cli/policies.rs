@@ -102,6 +102,17 @@ fn a_misspelt_cluster_moves_no_traffic_even_after_a_restart() {
     second.until_data(WEB, &["192.0.2.21"]);
 }
 
+#[test]
+fn a_new_policy_with_a_misspelt_primary_moves_no_traffic() {
+    let scratch = Scratch::new();
+    let directory = demo_with(&scratch, "failover: {tiers: [{clusters: [ohoi-2]}, {clusters: [tokyo-1]}]}");
+    let program = Program::run_with_state(&directory, &scratch.path("state"));
+    program.until_log_has("the policy takes all traffic from ohio-1");
+    program.until_data(WEB, &ALL);
+    write_policy(&directory, "failover: {tiers: [{clusters: [ohio-2]}, {clusters: [tokyo-1]}]}");
+    program.until_data(WEB, &["192.0.2.21"]);
+}
+
 /// Runs a command in a demo of a source.
 fn in_demo(demo: &Path, command: &str) -> String {
     finish(mcdns(&[command, ".", "--settings", "settings.yaml"]).current_dir(demo)).summary()

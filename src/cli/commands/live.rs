@@ -121,7 +121,10 @@ impl HostObjects {
         // This command reads no members, so it takes discovered names from the report.
         let mut engine =
             Engine::new(Setup { discovery: DiscoveryOptions::default(), ..settings.engine_setup(options) });
-        engine.load(&self.observations, Some(now()));
+        // `load_sites` adds the policies, because it may refuse some.
+        let mut observations = self.observations.clone();
+        observations.retain(|one| one.key.kind != ResourceKind::TrafficPolicy);
+        engine.load(&observations, Some(now()));
         if let Some(report) = &self.report {
             engine.substitute_all(Arc::clone(report));
             // Mark these members as read too, because the record statuses replace their objects.

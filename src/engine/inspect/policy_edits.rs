@@ -1,10 +1,13 @@
-//! Decides whether an edit of a policy is refused.
+//! Decides whether a new policy, or an edit of one, is refused.
 //!
 //! The aim is that a typo does not move traffic. An edit is refused if it adds a reference (to a cluster, a region, a
 //! label or a workload) that matches nothing, and also drops a pool or a *target*, which here means an entry of
 //! `targetRefs`. A pool is dropped if no reference selects it any longer, or if it had traffic with all pools healthy
 //! and would get none. An example is changing the first tier from `tokyo-1` to `tokio-1`. An edit is also refused if it
 //! adds a client rule that selects no pool.
+//!
+//! A new policy is refused if a reference to pools matches nothing, and a pool that no reference selects would lose its
+//! traffic.
 //!
 //! A cluster or workload that has not been read may still exist, so dropping such a possible pool or target counts too.
 
@@ -21,7 +24,7 @@ use mcdns_model::{
 
 use super::{
     Inspector,
-    policy_references::{Reference, Referent, references},
+    policy_references::{List, Reference, Referent, references},
 };
 use crate::{ClusterState, adapters::Workload, store::Lookup};
 
@@ -73,6 +76,36 @@ impl Inspector<'_> {
         edit.refusal_of_reference().or_else(|| edit.refusal_of_rule())
     }
 
+    /// Returns the error for a new policy that must be refused. `are_read` is as for [`Self::refusal_of_edit`].
+    pub fn refusal_of_new_policy(&self, policy: &Policy, are_read: bool) -> Option<Finding> {
+        let unmatched = self.unmatched_pool_references(policy);
+        let first = *unmatched.first()?;
+        let before = Policy { targets: policy.targets.clone(), ..Policy::default() };
+        let may_lack_clusters = self.may_lack_clusters(are_read);
+        let edit = Edit { inspector: *self, before: &before, after: policy, may_lack_clusters };
+        let loss = edit.lost_pool(&unmatched, Pools::loss_of_unselected)?;
+        let message = format!("{}, and the policy {loss}, which it does not name", first.describe_unknown());
+        let help = format!(
+            "correct the reference, or name every cluster of the workload if it is intended; {}",
+            self.known_names(policy).suggest(first.referent)
+        );
+        Some(Finding::new(Reason::UnknownReplacement, message).field(first.field()).help(help))
+    }
+
+    /// Whether every cluster, region and selector that a policy refers to has a match.
+    pub fn knows_pools_of(&self, policy: &Policy) -> bool {
+        self.unmatched_pool_references(policy).is_empty()
+    }
+
+    fn unmatched_pool_references<'p>(&self, policy: &'p Policy) -> Vec<Reference<'p>> {
+        let mut unmatched: Vec<_> = references(policy).filter(|one| one.list != List::Targets).collect();
+        if !unmatched.is_empty() {
+            let known = self.known_names(policy);
+            unmatched.retain(|one| !known.contains(one.referent));
+        }
+        unmatched
+    }
+
     /// Whether clusters may exist that this server does not know of.
     pub(super) fn may_lack_clusters(&self, are_read: bool) -> bool {
         !are_read || self.facts.unknown_lists().any(|list| list.member().is_none())
@@ -88,7 +121,7 @@ impl<'a> Edit<'a> {
         let known = self.inspector.known_names(self.after);
         added.retain(|one| !known.contains(one.referent));
         let unmatched = *added.first()?;
-        let loss = self.lost_target().or_else(|| self.lost_pool(&added))?;
+        let loss = self.lost_target().or_else(|| self.lost_pool(&added, Pools::loss))?;
         let message = format!("{}, and the edit {loss}", unmatched.describe_unknown());
         let help = format!(
             "correct the reference, or add it in a separate edit if it is intended; {}",
@@ -161,15 +194,15 @@ impl<'a> Edit<'a> {
             })
     }
 
-    /// Describes the first pool that the edit drops from any record.
-    fn lost_pool(&self, unmatched: &[Reference<'a>]) -> Option<String> {
+    /// Describes the first loss that `loss` finds among the pools of any record.
+    fn lost_pool(&self, unmatched: &[Reference<'a>], loss: fn(&Pools<'a>) -> Option<String>) -> Option<String> {
         let external = self.external_pools();
         let unlisted = self.pools_of_unlisted_clusters(unmatched);
         let loss_in = |workload: Option<Workload<'a>>| {
             let mut pools = self.pools_of(workload);
             pools.known.extend(&external);
             pools.possible.extend(&unlisted);
-            pools.loss()
+            loss(&pools)
         };
         self.before.targets.iter().find_map(|target| {
             let records = self.inspector.records_of_target(target);
@@ -313,6 +346,15 @@ impl Pools<'_> {
             }
             let had_traffic = best.is_none_or(|best| before.rank <= best);
             let loses_traffic = had_traffic && one.after.is_none_or(|after| self.is_overtaken(before, after));
+            loses_traffic.then(|| format!("takes all traffic from {}", one.pool))
+        })
+    }
+
+    /// Describes the first pool that a new policy does not select, and ranks behind another.
+    fn loss_of_unselected(&self) -> Option<String> {
+        self.all().find_map(|one| {
+            let after = one.after?;
+            let loses_traffic = !after.is_selected && self.is_overtaken(one.before?, after);
             loses_traffic.then(|| format!("takes all traffic from {}", one.pool))
         })
     }

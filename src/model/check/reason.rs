@@ -175,7 +175,7 @@ reasons! {
         TokenRenewalFailed = "token-renewal-failed" [event: Unlisted("TokenRenewalFailed")],
     }
     WrongObject {
-        /// An edit of a policy or a Drain is refused, because a new reference or client rule matches nothing.
+        /// A new policy, or an edit of a policy or a Drain, is refused, because a reference or client rule matches nothing.
         UnknownReplacement = "unknown-replacement",
         /// `mcdns.io/ttl`, `mcdns.io/view` or an external-dns annotation has an invalid value.
         InvalidAnnotation = "invalid-annotation",

@@ -242,7 +242,7 @@ impl Simulation {
         }
     }
 
-    /// The policies whose previous version stays in force, because their edit looks like a typo.
+    /// The policies that look like a typo. Their previous version stays in force, if they have one.
     fn refused_policies(&self) -> Vec<ObjectKey> {
         let refusals = self.state.sites().edits.findings();
         refusals.map(|refusal| refusal.key().unwrap().clone()).collect()
@@ -290,7 +290,8 @@ impl Simulation {
             DiscoveredIngress, DiscoveredService, Gateway, GrpcRoute, HttpRoute, KarmadaBinding, ListenerSet, TlsRoute,
         };
         let refused = self.refused_policies();
-        let objects = self.truth.values().filter(|one| one.object.is_some()).map(|one| {
+        let is_absent = |key| refused.contains(key) && self.state.engine().facts().traffic_object(key).is_none();
+        let objects = self.truth.values().filter(|one| one.object.is_some() && !is_absent(&one.key)).map(|one| {
             // These kinds keep parts of their previous version, such as the addresses of a status that was cleared.
             let keeps_history = matches!(
                 one.key.kind,

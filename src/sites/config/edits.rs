@@ -5,6 +5,8 @@
 //! other sites' copies of the object, so the engine, the state directory and other sites see only accepted versions.
 //! That also applies at a site without links, and to a spec that its source found invalid.
 //!
+//! A new policy can be refused too. It has no previous version, so it counts as absent meanwhile.
+//!
 //! The previous version is the accepted one with the highest generation: this server's own, `status.lastValid`, or the
 //! one in this site's report. Each of them can lag behind the others. The refused edits are not stored, because the
 //! objects are read and checked again after a restart.
@@ -15,8 +17,9 @@ use mcdns_engine::Engine;
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind,
     check::{Finding, Retained},
-    collections::SortedMap,
+    collections::{SortedMap, SortedSet},
     site::{Statement, StatementKey, config},
+    traffic::Policy,
 };
 
 use crate::Roster;
@@ -34,8 +37,9 @@ pub struct TrafficEdits {
 #[derive(Debug)]
 struct Refusal {
     edit: Edit,
-    before: AcceptedSpec,
-    /// `None` for an invalid spec, which its source reports.
+    /// `None` for a new policy.
+    before: Option<AcceptedSpec>,
+    /// `None` for an invalid spec, which its source reports, and for a new policy that awaits its review.
     finding: Option<Finding>,
 }
 
@@ -60,9 +64,11 @@ impl TrafficEdits {
     /// several observations of one object, all are checked in order, and the last result remains.
     pub(crate) fn filter(&mut self, roster: &Roster, engine: &Engine, local: &mut Vec<Observation>) {
         let is_checked = |kind| matches!(kind, ResourceKind::TrafficPolicy | ResourceKind::Drain);
+        let restored: SortedSet<_> =
+            local.iter().filter_map(Observation::restored).map(|one| one.key.clone()).collect();
         for Observation { key, object } in local.extract_if(.., |one| is_checked(one.key.kind)) {
             self.refused.remove(&key);
-            let object = object.map(|object| self.check(roster, engine, &key, object));
+            let object = object.and_then(|object| self.check(roster, engine, &key, object, restored.contains(&key)));
             self.checked.insert(key, object);
         }
         local.extend(take(&mut self.checked).into_iter().map(|(key, object)| Observation { key, object }));
@@ -74,11 +80,15 @@ impl TrafficEdits {
         self.has_all_clusters = has_all_clusters;
         for (key, Refusal { edit, before, .. }) in take(&mut self.refused) {
             let reported = reported_object(roster, &key).and_then(|object| edit.spec_of(object));
-            let newer = reported.filter(|reported| edit.rank(reported) > edit.rank(&before));
+            let newer =
+                reported.filter(|reported| Some(edit.rank(reported)) > before.as_ref().map(|one| edit.rank(one)));
             let has_newer = newer.is_some();
-            let object = self.decide(engine, &key, edit, newer.unwrap_or(before));
+            let object = match newer.or(before) {
+                Some(before) => Some(self.decide(engine, &key, edit, before)),
+                None => self.decide_new(engine, &key, edit),
+            };
             if has_newer || !self.refused.contains_key(&key) {
-                self.checked.insert(key, Some(object));
+                self.checked.insert(key, object);
             }
         }
         !self.checked.is_empty()
@@ -89,11 +99,18 @@ impl TrafficEdits {
         self.refused.values().filter_map(|refusal| refusal.finding.as_ref())
     }
 
-    /// Returns the version of an observed object that applies.
-    fn check(&mut self, roster: &Roster, engine: &Engine, key: &ObjectKey, object: Arc<Object>) -> Arc<Object> {
+    /// Returns the version of an observed object that applies, if any does.
+    fn check(
+        &mut self,
+        roster: &Roster,
+        engine: &Engine,
+        key: &ObjectKey,
+        object: Arc<Object>,
+        is_restored: bool,
+    ) -> Option<Arc<Object>> {
         // A source may repeat another site's copy from the state directory.
         if object.site().is_some() {
-            return object;
+            return Some(object);
         }
         let in_status = object.resource.last_valid();
         let in_status =
@@ -103,9 +120,26 @@ impl TrafficEdits {
         let own = self.own_object(engine, key).and_then(|object| edit.spec_of(object));
         // Of equal generations the last one wins. That is the status, which all replicas share.
         match [reported, own, in_status].into_iter().flatten().max_by_key(|spec| edit.rank(spec)) {
-            Some(before) => self.decide(engine, key, edit, before),
-            None => edit.object,
+            Some(before) => Some(self.decide(engine, key, edit, before)),
+            // A policy from a backup has no status, but is not new.
+            None if is_restored => Some(edit.object),
+            None if edit.policy().is_none_or(|policy| engine.inspect().knows_pools_of(policy)) => Some(edit.object),
+            None => {
+                // The clusters and the workload may arrive together with the policy, so the review decides.
+                self.refused.insert(key.clone(), Refusal { edit, before: None, finding: None });
+                None
+            }
         }
+    }
+
+    /// Accepts or refuses a new policy, and returns it if it applies.
+    fn decide_new(&mut self, engine: &Engine, key: &ObjectKey, edit: Edit) -> Option<Arc<Object>> {
+        let are_read = edit.are_read(self.has_all_clusters);
+        let finding = edit.policy().and_then(|policy| engine.inspect().refusal_of_new_policy(policy, are_read));
+        let Some(finding) = finding else { return Some(edit.object) };
+        let finding = finding.at_origin(edit.object.origin.as_ref()).with_subject(key);
+        self.refused.insert(key.clone(), Refusal { edit, before: None, finding: Some(finding) });
+        None
     }
 
     /// Accepts or refuses an edit, and returns the version that applies.
@@ -116,7 +150,7 @@ impl TrafficEdits {
         }
         let mut object = edit.object.with_resource(before.spec.clone());
         object.object_generation = before.generation;
-        self.refused.insert(key.clone(), Refusal { edit, before, finding });
+        self.refused.insert(key.clone(), Refusal { edit, before: Some(before), finding });
         object.into()
     }
 
@@ -144,6 +178,16 @@ impl Edit {
         Self { object, is_valid: invalid_generation.is_none(), generation }
     }
 
+    fn policy(&self) -> Option<&Policy> {
+        if let Resource::TrafficPolicy(policy) = &self.object.resource { Some(policy) } else { None }
+    }
+
+    /// Whether all that the object may refer to has been read. A file need not wait for the clusters: a directory has no
+    /// initial sync, and its objects are read or recovered together.
+    fn are_read(&self, has_all_clusters: bool) -> bool {
+        has_all_clusters || self.object.origin.is_some()
+    }
+
     /// Returns the spec of `other`, if that is an accepted version of the edited object.
     fn spec_of(&self, other: &Object) -> Option<AcceptedSpec> {
         // The engine of a command loads the objects before they are checked. Those still have `last_valid`.
@@ -164,10 +208,7 @@ impl Edit {
         if !self.is_valid {
             return None;
         }
-        let origin = self.object.origin.as_ref();
-        // An edit from a file can be checked before all clusters are read: a directory has no initial sync, and the
-        // objects that it refers to were saved together with the file's previous version.
-        let are_read = has_all_clusters || origin.is_some();
+        let are_read = self.are_read(has_all_clusters);
         let inspector = engine.inspect();
         let mut finding = match (before, &self.object.resource) {
             (Resource::TrafficPolicy(before), Resource::TrafficPolicy(after)) => {
@@ -179,7 +220,7 @@ impl Edit {
             _ => return None,
         };
         finding.note_retained(Retained::LastValidVersion);
-        Some(finding.at_origin(origin).with_subject(key))
+        Some(finding.at_origin(self.object.origin.as_ref()).with_subject(key))
     }
 }
 

@@ -96,7 +96,15 @@ impl Replica {
         Self { sites: Sites::from_events(options, None, vec![links]), engine: engine() }
     }
 
+    /// Starts with a policy whose status shows it in force.
     fn with(words: &str) -> Self {
+        let mut this = Self::starting();
+        this.sync();
+        this.apply("first", 1, policy(words).with_last_valid(policy(words).into(), Some(1)));
+        this
+    }
+
+    fn with_new(words: &str) -> Self {
         let mut this = Self::starting();
         this.sync();
         this.apply("first", 1, policy(words));
@@ -171,6 +179,13 @@ impl Replica {
     }
 
     #[track_caller]
+    fn assert_refused(&self) {
+        assert_eq!(self.engine.facts().policy(&policy_key().namespaced_name()), None);
+        assert_eq!(self.statement(), None);
+        assert_eq!(self.sites.edits.findings().filter_map(Finding::refused_key).count(), 1);
+    }
+
+    #[track_caller]
     fn assert_in_force(&self, words: &str, refusals: usize) {
         assert_eq!(self.engine.facts().policy(&policy_key().namespaced_name()), Some(&policy(words).into()), "{words}");
         assert_eq!(self.sites.edits.findings().filter_map(Finding::refused_key).count(), refusals, "{words}");
@@ -211,6 +226,63 @@ fn a_typo_changes_neither_the_policy_nor_the_report() {
         replica.apply("first", 4, policy("tier:tokyo"));
         replica.assert_in_force("tier:tokyo", 0);
     }
+}
+
+#[test]
+fn a_new_policy_with_a_typo_is_refused_until_it_is_corrected() {
+    for words in ["tier:ohoi tier:tokyo", "region:su region:jp", "label:ohoi label:tokyo", "weight:ohoi weight:tokyo"] {
+        let mut replica = Replica::with_new(words);
+        replica.assert_refused();
+        let text = replica.sites.edits.findings().next().expect("a refusal").to_string();
+        assert!(text.contains("takes all traffic from ohio"), "{text}");
+        replica.apply("first", 2, policy("tier:ohio tier:tokyo"));
+        replica.assert_in_force("tier:ohio tier:tokyo", 0);
+    }
+}
+
+#[test]
+fn other_new_policies_apply() {
+    for words in [
+        "tier:paris tier:ohio tier:tokyo",
+        "weight:paris weight:ohio zero:tokyo",
+        "weight:paris weight:*",
+        "tier:paris",
+        "tier:tokyo",
+        "tier:tokyo target:web target:api",
+        "tier:ohoi tier:tokyo target:api",
+    ] {
+        Replica::with_new(words).assert_in_force(words, 0);
+    }
+}
+
+#[test]
+fn a_refused_new_policy_applies_once_its_cluster_exists() {
+    let mut replica = Replica::with_new("tier:paris tier:tokyo");
+    replica.assert_refused();
+    replica.add_cluster("paris", "eu");
+    replica.assert_in_force("tier:paris tier:tokyo", 0);
+}
+
+#[test]
+fn a_new_policy_that_arrives_before_the_clusters_waits_for_them() {
+    for (words, is_refused) in [("tier:ohoi tier:tokyo", true), ("tier:ohio tier:tokyo", false)] {
+        let mut replica = Replica::starting();
+        replica.apply("first", 1, policy(words));
+        replica.sync();
+        if is_refused { replica.assert_refused() } else { replica.assert_in_force(words, 0) }
+    }
+}
+
+#[test]
+fn a_policy_with_a_status_or_from_a_backup_is_not_new() {
+    let words = "tier:ohoi tier:tokyo";
+    Replica::with(words).assert_in_force(words, 0);
+
+    let mut replica = Replica::starting();
+    replica.sync();
+    let restored = Restored { key: policy_key(), uid: Some("first".into()), created: None, restore: "backup".into() };
+    replica.step(vec![restored.into(), observed("first", 1, policy(words))]);
+    replica.assert_in_force(words, 0);
 }
 
 #[test]
@@ -320,8 +392,8 @@ fn a_new_replica_accepts_an_edit_that_cannot_displace_anything() {
 fn a_refused_edit_ends_with_its_object() {
     let mut replica = Replica::with("tier:ohio");
     replica.apply("first", 2, policy("tier:rome"));
-    replica.apply("second", 1, policy("tier:rome tier:tokyo"));
-    replica.assert_in_force("tier:rome tier:tokyo", 0);
+    replica.apply("second", 1, policy("tier:rome tier:tokyo tier:ohio"));
+    replica.assert_in_force("tier:rome tier:tokyo tier:ohio", 0);
     replica.apply("second", 2, policy("tier:paris"));
     replica.remove(policy_key());
     replica.add_cluster("paris", "eu");
