@@ -125,7 +125,7 @@ fn wanted_names(
     let omitted = views.omitted(destination.publisher.name());
     let names = NamesToPublish(&view, destination.empty_levels, omitted).routed(apex, None).unwrap_or_default();
     let names = names.into_iter().filter(|name| name.wanted.record.is_some()).filter_map(|mut name| {
-        name.restrict_to(&*destination.publisher);
+        name.restrict(destination.publisher.client_router().is_some());
         name.wanted.rrsets.retain(|rrset| capabilities.types.contains(&rrset.record_type));
         let wanted = capabilities.fit(name.wanted).ok()??;
         Some((wanted.owner.clone(), RoutedName { wanted, ..name }))

@@ -52,10 +52,11 @@ pub use inspect::{
     RecordSummary, StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
 };
 pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
-pub use layer::{DynamicRecords, HolderRole, NameState, PoolUsage, RecordUsage};
+pub use layer::{HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{
-    DEFAULT_TTL, EmptyLevels, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries, ZoneOptions,
+    DEFAULT_TTL, DynamicRecords, EmptyLevels, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
+    TrafficOptions, ZoneOptions,
 };
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
@@ -66,6 +67,6 @@ pub use simulation::{
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub use traffic::{
     AppliedDrain, DrainCheckpoint, FailbackRole, ForeignFailovers, RemainingAddress, SharedDrain, SiteContacts,
-    Traffic, TrafficChanges, TrafficEvent, TrafficEventKind, TrafficMemory, TrafficOptions,
+    Traffic, TrafficChanges, TrafficEvent, TrafficEventKind, TrafficMemory,
 };
 pub use update::{Causes, HolderChange, NameChange, Update, ZoneDigests, both_zone_digests, zone_digest};

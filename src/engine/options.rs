@@ -10,10 +10,9 @@ use mcdns_dns::{OwnerName, Rrset, Serial, Soa, Ttl};
 use mcdns_model::{
     LabelSelector,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE},
+    traffic::ProbeLimits,
     view::View,
 };
-
-use crate::{layer::DynamicRecords, traffic::TrafficOptions};
 
 pub use mcdns_model::endpoint::DEFAULT_TTL;
 
@@ -46,6 +45,18 @@ pub struct Setup {
     pub route53_zones: Vec<(OwnerName, Option<String>)>,
     /// The zones that accept dynamic updates, with their records.
     pub dynamic_records: BTreeMap<OwnerName, Arc<DynamicRecords>>,
+}
+
+/// The dynamic records of one zone, by owner.
+pub type DynamicRecords = BTreeMap<OwnerName, Vec<Rrset>>;
+
+/// The settings of traffic management.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrafficOptions {
+    /// Where probes may go, and whether loopback addresses are published.
+    pub limits: ProbeLimits,
+    /// Whether drains wait for [`crate::Engine::confirm_checkpoint`].
+    pub awaits_publishers: bool,
 }
 
 /// The settings that decide how workloads become names and answers.

@@ -16,7 +16,7 @@ use mcdns_model::{
 };
 use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, WantedName, type_family};
 
-use crate::{Capabilities, Publisher, Unpublishable, records::address_rdata};
+use crate::{Capabilities, Unpublishable, records::address_rdata};
 
 /// A desired name with its routed sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,12 +66,13 @@ impl RoutedName {
     }
 
     /// Removes the standbys, the check and the client rules of a policy that the publisher cannot follow.
+    /// `routes_clients` says whether it can publish client rules.
     ///
     /// A provider that failed over by itself would ignore a field such as `failback: Manual`. So it gets only the pools
     /// that mcdns has chosen.
-    pub fn restrict_to(&mut self, publisher: &dyn Publisher) {
+    pub fn restrict(&mut self, routes_clients: bool) {
         let Some(policy) = &mut self.policy else { return };
-        let is_followed = |field: &AddedField| *field == AddedField::ClientRules && publisher.client_router().is_some();
+        let is_followed = |field: &AddedField| *field == AddedField::ClientRules && routes_clients;
         if !policy.added_fields().iter().all(is_followed) {
             let policy = Arc::make_mut(policy);
             policy.check = None;

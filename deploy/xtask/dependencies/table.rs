@@ -432,6 +432,15 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it only generates input, also for the fuzz targets of pure crates",
     },
     CrateRules {
+        directory: "tests/battery",
+        may_use: CrateSet::PureAnd(&["src/publish"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[VENDORS],
+        banned_transitively: &[],
+        reason: "the suite is the same for every provider",
+    },
+    CrateRules {
         directory: "tests/conformance",
         may_use: SUPPORT,
         tests_may_use: NONE,

@@ -145,7 +145,7 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
     let (engine, live) = match directory {
         Some(path) => {
             let loaded = load::load(path, settings, output)?;
-            if loaded.findings.iter().any(|one| matches!(one.code, FindingCode::Syntax | FindingCode::Unreadable)) {
+            if loaded.diagnostics.iter().any(|one| matches!(one.code, FindingCode::Syntax | FindingCode::Unreadable)) {
                 output.say(
                     "warning: some files cannot be read, so clusters may be missing; `mcdns check DIR` lists them",
                 );

@@ -28,8 +28,6 @@ pub(super) struct Federation {
     /// The linked sites; a directory has none.
     pub(super) sites: Sites,
     /// The findings, sorted.
-    pub(super) findings: Vec<Finding>,
-    /// The findings with their subjects.
     pub(super) diagnostics: Vec<Finding>,
     /// The number of objects of each kind that mcdns does not use.
     pub(super) ignored: BTreeMap<String, u64>,
@@ -40,8 +38,7 @@ impl Federation {
     pub(super) fn new(engine: Engine, mut diagnostics: Vec<Finding>, ignored: BTreeMap<String, u64>) -> Self {
         diagnostics.stable_sort();
         diagnostics.dedup();
-        let findings = diagnostics.iter().cloned().collect();
-        Self { engine, sites: Sites::default(), findings, diagnostics, ignored }
+        Self { engine, sites: Sites::default(), diagnostics, ignored }
     }
 }
 

@@ -36,8 +36,8 @@ pub(super) fn print(arguments: &Records, settings: &Settings, output: Output) ->
         output.say(&format!("the {what} are those of view {}; --view selects another", view.name));
     }
     report_ignored(output, &loaded.ignored);
-    output.findings(&loaded.findings);
-    Ok(Outcome::of(&loaded.findings))
+    output.findings(&loaded.diagnostics);
+    Ok(Outcome::of(&loaded.diagnostics))
 }
 
 /// One master file for each zone, in canonical order of the apexes.

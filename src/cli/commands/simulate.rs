@@ -31,7 +31,7 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
     let ask = |port: &AdminPort| port.request(Method::GET, "simulate", &query, LONG_TIMEOUT);
     let compute = |loaded: load::Federation| {
         // An object that cannot be read is missing from the simulation.
-        if Outcome::of(&loaded.findings) == Outcome::Findings {
+        if Outcome::of(&loaded.diagnostics) == Outcome::Findings {
             output.say("warning: the federation has errors, which may affect the result; `mcdns records` lists them");
         }
         let scenario =

@@ -17,8 +17,8 @@ use mcdns_model::{
 use super::{Engine, check_inputs::CheckInput};
 use crate::{
     guard::SharedHolds,
-    layer::{AffectedNames, DynamicRecords},
-    options::Options,
+    layer::AffectedNames,
+    options::{DynamicRecords, Options},
     traffic::{DrainCheckpoint, TrafficChanges},
     update::{Causes, Update},
 };

@@ -25,7 +25,7 @@ use super::{
     AffectedNames, Layer, LayerReader, LayerScope,
     cluster_set::build_zones,
     denied::DenyingEdits,
-    dynamic::{DynamicRecords, DynamicZones},
+    dynamic::DynamicZones,
     events::EventCollector,
     holders::HolderInputs,
     recompute::{Recomputed, StepInputs},
@@ -36,6 +36,7 @@ use super::{
 use crate::{
     facts::{ChangedImports, Facts},
     guard::{GuardReader, PreviousNames},
+    options::DynamicRecords,
     store::Touched,
     traffic::{DrainInputs, LayerId, Traffic},
     update::Update,

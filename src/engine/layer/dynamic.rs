@@ -12,10 +12,7 @@ use mcdns_model::{
 };
 
 use super::{Context, LayerReader, compose::Slot, zones::ZoneInfo};
-use crate::wire::NameMap;
-
-/// The dynamic records of one zone, by owner.
-pub type DynamicRecords = BTreeMap<OwnerName, Vec<Rrset>>;
+use crate::{options::DynamicRecords, wire::NameMap};
 
 /// The dynamic records of all zones that accept updates.
 #[derive(Debug, Default)]

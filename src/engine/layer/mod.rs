@@ -104,7 +104,6 @@ use self::{
     zones::Zones,
 };
 pub use self::{
-    dynamic::DynamicRecords,
     holders::HolderRole,
     usage::{NameState, PoolUsage, RecordUsage},
 };

@@ -50,7 +50,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
     report::UnknownList,
-    traffic::{HealthView, Probe, ProbeLimits, failback::Pin},
+    traffic::{HealthView, Probe, failback::Pin},
     view::View,
 };
 use serde::{Deserialize, Serialize};
@@ -82,16 +82,7 @@ use self::{
     policies::Policies,
     probes::Probes,
 };
-use crate::{facts::Facts, store::ViewedModel};
-
-/// The settings of traffic management.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TrafficOptions {
-    /// Where probes may go, and whether loopback addresses are published.
-    pub limits: ProbeLimits,
-    /// Whether drains wait for [`crate::Engine::confirm_checkpoint`].
-    pub awaits_publishers: bool,
-}
+use crate::{facts::Facts, options::TrafficOptions, store::ViewedModel};
 
 /// What has changed since [`crate::Engine::take_traffic_update`] was last called.
 #[derive(Debug, Default)]

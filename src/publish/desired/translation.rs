@@ -70,7 +70,7 @@ impl Translator<'_> {
         if !displaced.is_empty() {
             desired.displaced.insert(owner.clone(), displaced);
         }
-        name.restrict_to(publisher);
+        name.restrict(publisher.client_router().is_some());
         let mut translated = self.translate(&name);
         if let Some(first) = &translated.translation
             && let Some(target) = self.oldest_targets.apply(&mut name.wanted, &first.group)

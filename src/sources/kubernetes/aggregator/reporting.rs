@@ -78,7 +78,7 @@ impl Reporter {
             self.add_uncontacted(watched, &mut report, pending);
         }
         findings.sort_unstable();
-        report.findings = findings.to_vec();
+        report.findings.clone_from(&findings);
         // Stored first, so that a receiver of the report never reads older diagnostics.
         self.diagnostics.send_replace(findings);
         self.report.send_if_modified(|current| {
