@@ -4,6 +4,7 @@
 
 use std::{ffi::OsStr, fs, process::Command};
 
+use data_encoding::BASE64;
 use serde_json::Value;
 
 use crate::{
@@ -94,6 +95,18 @@ impl Manifests {
         let metadata = &account["metadata"];
         let namespace = metadata["namespace"].as_str().unwrap_or(SYSTEM);
         format!("{namespace}/{}", metadata["name"].as_str().expect("a name"))
+    }
+
+    /// The settings file of the Pods. If it contains a secret, only a Secret has all of it.
+    pub fn settings(&self) -> String {
+        let file_in = |kind: &str| {
+            let mut objects = self.objects.iter().filter(|object| object["kind"] == kind);
+            objects.find_map(|object| object["data"]["settings.yaml"].as_str())
+        };
+        match file_in("Secret") {
+            Some(encoded) => String::from_utf8(BASE64.decode(encoded.as_bytes()).expect("Base64")).expect("text"),
+            None => file_in("ConfigMap").expect("a settings file").to_owned(),
+        }
     }
 
     /// Every object.

@@ -280,7 +280,7 @@ impl Site {
             };
         }
 
-        let settings = chart.objects().iter().find_map(|object| object["data"]["settings.yaml"].as_str());
+        let settings = chart.settings();
         let (kubeconfig, token) = (folder.join("kubeconfig"), server.api.token(&chart.account(), 3600));
         let variable =
             chart.objects().iter().find_map(|object| object.pointer("/spec/template/spec/containers/0/env/0"));
@@ -288,7 +288,7 @@ impl Site {
             ["name", "value"].map(|field| variable.and_then(|one| one[field].as_str()).expect("a site name"));
         let wanted = Wanted::without_kubernetes(folder.to_owned())
             .program(program)
-            .settings(&parse(settings.expect("a settings file"))[0])
+            .settings(&parse(&settings)[0])
             .kubeconfig(&kubeconfig)
             .variable(key, value)
             .variable("AWS_EC2_METADATA_DISABLED", "true")

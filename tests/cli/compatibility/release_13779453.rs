@@ -22,7 +22,8 @@ fn the_state_alone_gives_the_same_answers() {
 #[test]
 fn a_replica_without_state_continues_from_the_objects() {
     assert_objects_suffice_and(RELEASE, |program, host| {
-        assert_eq!(program.serial("example.com"), SERIAL);
+        // The zone changes once, because a pin also applies to regional names, unlike in that release.
+        assert_eq!(program.serial("example.com"), SERIAL + 1);
 
         // The hold keeps its checksum, which an operator may have noted.
         assert_contains(&program.api("GET holds"), &SavedRelease::new(RELEASE).api()["holds"], "holds");

@@ -24,7 +24,8 @@ fn the_state_alone_gives_the_same_answers() {
 #[test]
 fn a_replica_without_state_continues_from_the_objects() {
     assert_objects_suffice_and(RELEASE, |program, host| {
-        assert_eq!(program.serial("example.com"), SERIAL);
+        // The zone changes once, because a pin also applies to regional names, unlike in that release.
+        assert_eq!(program.serial("example.com"), SERIAL + 1);
 
         // Ohio's check is in its KubeFedCluster, and Tokyo's in a report.
         let checks = ["ohio", "tokyo"].map(|name| json!({"check": {"url": format!("http://127.0.0.1:8090/{name}")}}));
