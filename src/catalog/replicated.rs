@@ -125,7 +125,7 @@ impl Catalog {
         due.filter_map(|(apex, published)| Some((engine.inspect().domain_of(&apex)?.to_string(), published))).collect()
     }
 
-    /// When [`Catalog::take_due_serials`] will return something.
+    /// When [`Catalog::take_due_annotations`] will return something.
     pub fn next_serial_due(&self, now: Timestamp) -> Option<Timestamp> {
         self.replication.generations.next_due(now, unix_seconds(now))
     }

@@ -69,7 +69,7 @@ pub trait DesiredState: Send + Sync {
         false
     }
 
-    /// Returns the entries of an existing DNSEndpoint after amending; see [`amended_items`].
+    /// Returns the entries of an existing DNSEndpoint after amending; see `amended_items`.
     fn amend(&self, _name: &str, _published: &DnsEndpoint) -> Option<Vec<EndpointItem>> {
         None
     }
@@ -182,7 +182,7 @@ pub(crate) fn is_too_large(view: &ServedView<'_>, name: &str) -> bool {
     view.records_written_to(name).iter().map(|key| view.address_count(key)).sum::<usize>() > MAX_TARGETS
 }
 
-/// The entries of a DNSEndpoint after [`Engine::amend_endpoint`]; `None` if it is not amended.
+/// The entries of a DNSEndpoint after [`ServedView::amend_endpoint`]; `None` if it is not amended.
 pub(crate) fn amended_items(view: &ServedView<'_>, name: &str, published: DnsEndpoint) -> Option<Vec<EndpointItem>> {
     let rrsets = published.spec.endpoints.into_iter().map(|mut item| EndpointRrset {
         owner: item.dns_name,

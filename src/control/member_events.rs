@@ -146,7 +146,7 @@ impl MemberEvents {
     }
 }
 
-/// Whether a member has [`EVENTS_ANNOTATION`].
+/// Whether a member has `EVENTS_ANNOTATION`.
 pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Result<bool, String> {
     match Host::new(host.clone()).read(ApiPath::object(CLUSTERS, namespace, cluster), TIME_LIMIT).await {
         Ok(object) => Ok(object["metadata"]["annotations"][EVENTS_ANNOTATION] == "true"),

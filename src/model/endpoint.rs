@@ -52,8 +52,8 @@ impl Entry {
 }
 
 impl ForeignRrset {
-    /// Like [`foreign_rrset`], for an entry with routing properties. An alias, which may be at the apex, is returned as
-    /// a CNAME.
+    /// Converts the entry to an RRset, or says why it cannot be served. An alias, which may be at the apex, is returned
+    /// as a CNAME.
     pub fn parse(&self, routing: &Routing, is_apex: impl Fn(&OwnerName) -> bool) -> Result<(OwnerName, Rrset), String> {
         let text = |Mistake { message, help }| help.map_or(message.clone(), |help| format!("{message}; {help}"));
         let Reading { owner, entry, errors, .. } = read(self, routing.clone(), is_apex).map_err(text)?;

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::{Change, Group, Plan, RecordSet, group::describe, type_family};
 
-/// Plans, with the failures and findings that may make them incomplete. The JSON form extends that of [`to_json`].
+/// Plans, with the failures and findings that may make them incomplete.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct PlanReport<'a> {
     /// The plans.

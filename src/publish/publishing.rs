@@ -193,7 +193,7 @@ impl Publishing {
         self.zones.iter().find_map(|(_, _, handle)| handle.hold(checksum))
     }
 
-    /// Passes on the current [`RELEASE_ANNOTATION`](mcdns_engine::RELEASE_ANNOTATION) of each Domain, by apex. Held
+    /// Passes on the current `RELEASE_ANNOTATION` of each Domain, by apex. Held
     /// changes with such a checksum are released once; see [`ZoneHandle::offer`].
     pub fn offer(&self, checksums: &BTreeMap<OwnerName, &str>) {
         for (_, apex, handle) in &self.zones {

@@ -28,7 +28,7 @@ const PERSIST_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) const MEMORY_NOTE: &str = "engine";
 /// Key of the note with the cordons that an operator has set directly at this replica.
 pub(crate) const CORDONS_NOTE: &str = "cordons";
-/// Key of the note with [`Engine::traffic_memory`].
+/// Key of the note with [`mcdns_engine::Traffic::memory`].
 pub(crate) const TRAFFIC_NOTE: &str = "traffic";
 
 /// Key of the note that records how recent the saved objects of each cluster are. A restarted server compares it with

@@ -2,7 +2,7 @@
 //!
 //! Cloud load balancers answer with changing subsets of their addresses, and resolvers fail. So:
 //!
-//! * an address is removed only after [`MISSES`] answers in a row without it; a negative answer (NXDOMAIN, NODATA)
+//! * an address is removed only after `MISSES` answers in a row without it; a negative answer (NXDOMAIN, NODATA)
 //!   counts as one without any address;
 //! * a failure (SERVFAIL, timeout, no network) says nothing, and the last good addresses stay; if there never was an
 //!   answer, nothing is reported, because unknown is not the same as none. A name is known once one family has
@@ -11,7 +11,7 @@
 //! * the TTL passed on is the largest one seen, because a resolver's cache counts down the TTLs that it returns;
 //! * a name is looked up again before its TTL ends, but at most once every [`MIN_INTERVAL`], with jitter so that a
 //!   thousand names learned together are not looked up together ever after. A name that never had an address is retried
-//!   after 1 s, 2 s, 4 s and so on up to [`MAX_BACK_OFF`].
+//!   after 1 s, 2 s, 4 s and so on up to `MAX_BACK_OFF`.
 //!
 //! ```text
 //!              wanted              an answer

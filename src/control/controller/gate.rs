@@ -10,7 +10,7 @@
 //! ```
 //!
 //! The gate opens only once the [first health checks](mcdns_runtime::State::awaits_probes) have ended. It returns to
-//! Listed only while a replica [awaits a restore](mcdns_engine::Engine::awaits_restore).
+//! Listed only while a replica [awaits a restore](mcdns_engine::GuardReader::awaits_restore).
 //!
 //! Until the gate opens, this replica leaves the leader lease to replicas that may have read more. If the host denies
 //! access to a kind, the replica stays at Listed, so that a leader can still report that in an Event and renew the

@@ -87,7 +87,7 @@ impl TrafficObject {
     }
 
     /// Returns the status to write at `now`; `None` if the object is gone or does not come from the host. `findings`
-    /// are the [`host_findings`]. `limitations` lists the parts of a policy that a publisher, zone transfers or
+    /// are the `host_findings`. `limitations` lists the parts of a policy that a publisher, zone transfers or
     /// DNSEndpoints cannot express.
     pub fn desired_status(
         &self,
@@ -303,7 +303,7 @@ pub(crate) fn host_findings(state: &State, source: SourceId) -> Cow<'_, [Finding
     findings
 }
 
-/// Returns every TrafficPolicy and Drain, refused ones included. `findings` are the [`host_findings`].
+/// Returns every TrafficPolicy and Drain, refused ones included. `findings` are the `host_findings`.
 pub fn objects(engine: &Engine, findings: &[Finding]) -> Vec<(TrafficObject, Urgency)> {
     let mut objects: SortedSet<_> = findings.iter().filter_map(TrafficObject::refused_by).collect();
     objects.extend(engine.traffic().policy_names().cloned().map(TrafficObject::Policy));

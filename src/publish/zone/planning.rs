@@ -95,7 +95,7 @@ impl PublishedZone {
         }
     }
 
-    /// Reconciles the entire zone, with the result of the last [`PublishedZone::begin_reading`].
+    /// Reconciles the entire zone, with the result of the last `PublishedZone::begin_reading`.
     pub async fn compare(
         &mut self,
         source: &dyn WantedSource,

@@ -209,7 +209,7 @@ impl TransportTotals {
 }
 
 impl Cells {
-    /// Counts a query that came in. Answer it, then call [`Cells::answered`], or [`Cells::count_panic`] if answering
+    /// Counts a query that came in. Answer it, then call [`Cells::answered`], or `Cells::count_panic` if answering
     /// panicked.
     #[inline]
     pub fn received(&self) -> Received {

@@ -60,7 +60,7 @@ pub(crate) struct ObjectKey {
     pub name: Arc<str>,
 }
 
-/// What an object says, by kind. The variant must fit [`ObjectKey::kind`]; [`Fact::fits`] says which do.
+/// What an object says, by kind. The variant must fit [`ObjectKey::kind`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Fact {
     /// For [`Kind::Domain`].
@@ -127,7 +127,7 @@ pub(crate) struct Restored {
 }
 
 impl ObjectKey {
-    /// Splits the name of [`ObjectKey::foreign`] into name and family; the family is none for the original API group.
+    /// Splits a name such as `web@FAMILY` into its parts; the family is none for the original API group.
     pub(crate) fn plain_name(&self) -> (&str, Option<&str>) {
         match self.name.split_once('@') {
             Some((name, family)) if self.kind == Kind::ForeignRrsets => (name, Some(family)),

@@ -18,7 +18,7 @@ pub(crate) struct TrafficPolicy {
     pub target_refs: Vec<TargetRef>,
     /// How addresses are probed.
     pub health_check: Option<Arc<HealthCheck>>,
-    /// `healthCheck.maxStale`; `None` selects [`TrafficPolicy::DEFAULT_MAX_STALE`].
+    /// `healthCheck.maxStale`; `None` selects [`Policy::DEFAULT_MAX_STALE`].
     pub max_stale: Option<Duration>,
     /// The order in which pools take over. Without tiers, all pools are active.
     pub failover: Failover,
