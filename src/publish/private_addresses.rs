@@ -115,7 +115,8 @@ impl Displaced {
     pub(crate) fn explains(&self, change: &Change) -> bool {
         let (Some(before), Some(after)) = (change.before(), change.after()) else { return false };
         let displaced: SortedSet<Vec<u8>> = self.0.iter().filter_map(target_rdata).collect();
-        let (before, after) = (active_targets(&before.group), active_targets(after));
+        let before = active_targets(&before.group);
+        let after = active_targets(after);
         // Nested routing has aliases to helper names, which lie below the name.
         before.difference(&after).all(|lost| {
             displaced.contains(*lost) || OwnerName::from_wire(lost).is_ok_and(|host| host.is_below(change.owner()))

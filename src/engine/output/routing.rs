@@ -162,7 +162,10 @@ impl ServedView<'_> {
             let written = self.facts.policy(source);
             let has_record_sets = evaluation.has_record_sets();
             // The weights of record sets reach publishers as annotations.
-            let spec = written.filter(|_| has_record_sets).unwrap_or(&evaluation.general.policy);
+            let spec = match written {
+                Some(written) if has_record_sets => written,
+                _ => &evaluation.general.policy,
+            };
             for (owner, coverage) in owners.iter().filter_map(|owner| coverages.get_key_value(*owner)) {
                 // A provider must not fail over by itself to objects with another kind of routing.
                 let with_standbys = !has_record_sets;
@@ -199,10 +202,13 @@ impl ServedView<'_> {
         coverage: &Coverage,
         ready: &SortedMap<ClusterName, ReadyEndpoints>,
     ) -> Vec<RoutedRule> {
-        let checked = &evaluation.published;
         let mut rules = Vec::new();
+        if evaluation.client_rules().next().is_none() {
+            return rules;
+        }
+        let checked = &evaluation.published;
+        let withdrawn = self.withdrawn_drains(record, evaluation);
         for (rule, one) in evaluation.client_rules() {
-            let withdrawn = self.withdrawn_drains(record, evaluation);
             let mut own = PublishedDecisions::within(rule, one, &evaluation.published_health, &withdrawn);
             // These clients get the general answer, so they get no IPv6 if that has none.
             if leaves(rule, &one.pools, &own.checked, checked) && has_only_ipv4(checked) {
