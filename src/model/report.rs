@@ -155,6 +155,8 @@ pub struct Substitution {
     pub report: Arc<SiteReport>,
     /// The lists for which the server uses the report's entries instead of its own objects.
     pub lists: SortedSet<ListId>,
+    /// The report's entries whose exports stay in effect although their source is turned off.
+    pub held: SortedMap<ObjectKey, Arc<Entry>>,
     /// The lists that may hold published names, and are neither read nor reported.
     pub unknown: SortedSet<ListId>,
     /// The state of each list that the site reports.

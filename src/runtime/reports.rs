@@ -12,32 +12,29 @@
 //!
 //! No clocks are compared. The *date* of local data is the report's sequence number when the data last changed.
 //!
-//! If every discovery source is turned off, the lists in the report are not unreadable: nobody will read them again. Their
-//! names are held, because an upgrade can lose that setting by mistake.
+//! The lists of a discovery source that is turned off are not unreadable: nobody will read them again. Their names may be
+//! [held](discovery_hold).
 //!
 //! A host-only server reads only the host cluster, and takes all member data from the report. A list is *repeated* if
 //! it has not been read since startup, so that the report can only restate earlier data.
 
+mod discovery_hold;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_engine::{Engine, HoldSummary};
+use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Scope,
-    check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    hold::object_checksums,
-    report::{Entry, ListId, ListState, Lists, SiteReport, Substitution},
+    report::{ListId, ListState, Lists, SiteReport, Substitution},
     site::{Link, SiteRole},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{SourceId, plural};
+pub(crate) use self::discovery_hold::DiscoveryHold;
+use crate::SourceId;
 
 /// The lists of all sources, and the latest report.
 #[derive(Debug, Default)]
@@ -68,8 +65,7 @@ pub(crate) struct Reports {
     /// Whether all lists have been known at some time since startup. A list that appears after that cannot have
     /// published names yet, so it does not count as unknown.
     was_complete: bool,
-    /// The hold of the reported objects, while discovery is off.
-    discovery_hold: Option<HoldSummary>,
+    discovery_hold: Option<DiscoveryHold>,
     is_discovery_released: bool,
     /// [`Reports::resolve`] may have a new result.
     pub(crate) is_dirty: bool,
@@ -115,26 +111,18 @@ impl Reports {
         if self.is_host_only() {
             self.report.as_ref().is_some_and(|report| has_outdated_list(report, scope))
         } else {
-            let is_held = |list: &ListId| self.discovery_hold.is_some() && list.kind.is_discovered();
+            let is_held = |list| self.discovery_hold.as_ref().is_some_and(|hold| hold.unwatched.contains(list));
             self.behind.keys().any(|list| list.scope == *scope && !is_held(list))
         }
     }
 
-    pub(crate) fn discovery_hold(&self) -> Option<&HoldSummary> {
+    pub(crate) fn discovery_hold(&self) -> Option<&DiscoveryHold> {
         self.discovery_hold.as_ref()
-    }
-
-    pub(crate) fn discovery_finding(&self) -> Option<Finding> {
-        let HoldSummary { checksum, message, .. } = self.discovery_hold.as_ref()?;
-        let help = format!(
-            "set sources.discovery.from again; to remove the names, run `mcdns release {checksum}` at the leader"
-        );
-        Some(Finding::new(Reason::DiscoveryOff, message.clone()).with_severity(Severity::Error).help(help))
     }
 
     /// Ends the [hold](Self::discovery_hold) if it has this checksum. Returns whether it has.
     pub(crate) fn release_discovery(&mut self, checksum: &str) -> bool {
-        let is_match = self.discovery_hold.as_ref().is_some_and(|hold| hold.checksum == checksum);
+        let is_match = self.discovery_hold.as_ref().is_some_and(|hold| hold.summary.checksum == checksum);
         self.is_discovery_released |= is_match;
         self.is_dirty |= is_match;
         is_match
@@ -274,8 +262,6 @@ impl Reports {
             self.sources.values().flat_map(|lists| lists.states.clone()).collect_btree();
         own.retain(|list, _| self.is_reported_list(list));
         let watched: SortedSet<Scope> = own.keys().map(|list| list.scope.clone()).collect();
-        let discovered = own.keys().filter(|list| list.kind.is_discovered());
-        let watched_for_discovery: SortedSet<Scope> = discovered.map(|list| list.scope.clone()).collect();
         let known_before = std::mem::take(&mut self.behind);
         if is_host_only {
             for (list, _) in report.lists() {
@@ -297,28 +283,28 @@ impl Reports {
         let others: SortedSet<ListId> =
             report.lists().map(|(list, _)| list).chain(known_before.keys().cloned()).collect();
         let is_agent = self.link.as_ref().is_some_and(|link| link.role != SiteRole::Server);
-        let is_discovery_off = engine.facts().discovery_options().sources.is_empty() && !is_agent && !is_host_only;
-        self.discovery_hold = if is_discovery_off && !self.is_discovery_released {
-            hold_of_exporters(&report, |scope| !watched_for_discovery.contains(scope))
+        let may_hold = !is_agent && !is_host_only;
+        let is_member = |name: &ClusterName| reported.contains(name) || listed.contains_key(name);
+        self.discovery_hold = if may_hold && !self.is_discovery_released {
+            DiscoveryHold::of(&report, engine, is_member, |list| self.states.contains_key(list))
         } else {
             None
         };
-        let is_abandoned = is_discovery_off && self.discovery_hold.is_none();
-        // A linked site also reports the lists for record objects, which it still watches without discovery.
-        let is_watched = |list: &ListId| {
-            let scopes = if is_discovery_off && list.kind.is_discovered() { &watched_for_discovery } else { &watched };
-            is_host_only || scopes.contains(&list.scope)
-        };
-        for list in others.into_iter().filter(|list| !is_watched(list)) {
-            if is_abandoned && list.kind.is_discovered() {
+        let (held, held_lists) =
+            self.discovery_hold.as_ref().map(|hold| (hold.entries.clone(), hold.unwatched.clone())).unwrap_or_default();
+        for list in &held_lists {
+            // Saved objects may be newer than the report, but no source keeps them any longer.
+            result.lists.insert(list.clone());
+            self.decide(list.clone(), ListState::Stale, &known_before, &mut result);
+        }
+        let is_discovery_off = may_hold && engine.facts().discovery_options().sources.is_empty();
+        for list in others {
+            let is_decided = is_host_only || watched.contains(&list.scope) || held_lists.contains(&list);
+            if is_decided || is_discovery_off && list.kind.is_discovered() {
                 continue;
             }
-            // Saved objects may be newer than the report, but no source keeps them any longer.
-            if is_discovery_off && list.kind.is_discovered() {
-                result.lists.insert(list.clone());
-            }
             let Scope::Member(name) = &list.scope else { continue };
-            if reported.contains(name) || listed.contains_key(name) {
+            if is_member(name) {
                 let is_read = listed.get(name).is_some_and(|reading| reading.is_observed);
                 self.decide(
                     list,
@@ -334,7 +320,7 @@ impl Reports {
             self.states.extend(std::mem::take(&mut result.unknown).into_iter().map(|list| (list, ListState::Stale)));
         }
         (self.substituted, self.has_unknown) = (result.lists.clone(), !result.unknown.is_empty());
-        Some(Substitution { states: self.states.clone(), link: self.link.clone(), ..result })
+        Some(Substitution { held, states: self.states.clone(), link: self.link.clone(), ..result })
     }
 
     fn decide(
@@ -385,19 +371,6 @@ impl Reports {
         self.states.insert(list.clone(), if is_unknown { ListState::Unread } else { ListState::Stale });
         self.behind.insert(list, known_at);
     }
-}
-
-/// Returns the hold of the objects in a report that ask for names; `None` if the selected scopes have none.
-fn hold_of_exporters(report: &SiteReport, is_selected: impl Fn(&Scope) -> bool) -> Option<HoldSummary> {
-    let entries = report.shards.iter().flat_map(|shard| shard.iter());
-    let exporters = entries.filter(|(key, entry)| matches!(***entry, Entry::Exporter(_)) && is_selected(&key.scope));
-    let keys: BTreeSet<_> = exporters.map(|(key, _)| key.clone()).collect_btree();
-    if keys.is_empty() {
-        return None;
-    }
-    let objects = plural(keys.len(), "object");
-    let message = format!("discovery is off, so the names of {objects} are held, and no longer fail over");
-    Some(HoldSummary::new("objects", &object_checksums(&keys).next()?, message))
 }
 
 /// Whether a report marks any list of this scope as stale or unread.

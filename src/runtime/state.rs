@@ -42,7 +42,7 @@ use crate::{
     Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, error_chain, faults,
     gaps::{Action, Gap, Permissions},
     journal::{Journal, LISTS_NOTE},
-    reports::Reports,
+    reports::{DiscoveryHold, Reports},
     site_rounds,
     startup::Startup,
     status::SourceStatuses,
@@ -224,7 +224,8 @@ impl State {
 
     /// Held deletions of objects, and those that sources hold back.
     pub fn holds(&self) -> Vec<HoldSummary> {
-        let others = self.source_holds.values().flatten().chain(self.reports.discovery_hold());
+        let of_settings = self.reports.discovery_hold().map(|hold| &hold.summary);
+        let others = self.source_holds.values().flatten().chain(of_settings);
         self.engine.guard().holds().into_iter().chain(others.cloned()).collect()
     }
 
@@ -285,7 +286,7 @@ impl State {
             findings.extend(self.engine.inspect().diagnose_unstored_pins());
         }
         findings.extend(self.catalog.serial_findings(&self.engine));
-        findings.extend(self.reports.discovery_finding());
+        findings.extend(self.reports.discovery_hold().map(DiscoveryHold::finding));
         findings.extend(self.sites.findings(&self.engine.facts().options().system_namespace));
         findings.extend(self.overlay.iter().flat_map(Overlay::findings));
         findings

@@ -55,6 +55,8 @@ pub(crate) struct Discovery {
     /// The report's entries that stand in for objects, for the kinds and clusters that this server takes from the
     /// report.
     substitutes: SortedMap<ObjectKey, Arc<Entry>>,
+    /// The report's entries whose exports stay in effect although their source is turned off.
+    held: SortedMap<ObjectKey, Arc<Entry>>,
     /// The entries of other sites, the preferred one first.
     remote: SortedMap<ObjectKey, Vec<RemoteEntry>>,
     /// This site's own entries for the objects whose exports are merged with, or displaced by, those of other sites.
@@ -177,7 +179,7 @@ impl Discovery {
             let found = if model.reported.lists.contains(&ListId::of(&key)) {
                 self.substitute(&key)
             } else {
-                model.resource_at(&key).map(|(object, fact)| {
+                let own = model.resource_at(&key).map(|(object, fact)| {
                     let mut view = View {
                         key: &key,
                         object,
@@ -192,7 +194,8 @@ impl Discovery {
                     };
                     derive(&mut view, fact);
                     (Arc::clone(object), view.output)
-                })
+                });
+                self.with_held_exports(&key, own)
             };
             let found = self.merge(&key, found, model);
             let mut records = self.withdraw(&key, model);

@@ -24,7 +24,7 @@ use crate::store::Touched;
 impl Facts {
     /// Sets which lists are taken from the report. That takes effect with the next batch of changed objects, in one
     /// update.
-    pub(crate) fn substitute(&mut self, Substitution { report, lists, unknown, states, link }: Substitution) {
+    pub(crate) fn substitute(&mut self, Substitution { report, lists, held, unknown, states, link }: Substitution) {
         let was_own = self.own_record_lists();
         let namespace = self.options.system_namespace.clone();
         let clusters = self.model.own_cluster_entries(&namespace);
@@ -36,6 +36,7 @@ impl Facts {
             report.clusters().map(|(name, entry)| (name.clone(), entry.clone())).collect_btree();
         let before = std::mem::replace(&mut self.model.reported.lists, lists);
         self.discovery.use_report(report, &before, &self.model);
+        self.discovery.set_held(held);
         let after = self.model.own_cluster_entries(&namespace);
         for name in clusters.keys().chain(after.keys()).filter(|name| clusters.get(*name) != after.get(*name)) {
             self.discovery.note_cluster(&ObjectKey::host(ResourceKind::Cluster, &namespace, name));
@@ -75,7 +76,7 @@ impl Facts {
         let lists = report.lists().map(|(list, _)| list).filter(|list| !read.contains(list));
         let (lists, unknown) = lists.partition(|list| report.knows(list));
         let states = report.lists().collect_btree();
-        self.substitute(Substitution { report, lists, unknown, states, link: None });
+        self.substitute(Substitution { report, lists, unknown, states, ..Substitution::default() });
     }
 
     /// Whether the engine has been given a report.

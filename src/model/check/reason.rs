@@ -294,7 +294,7 @@ reasons! {
     Held [topic: Holds] {
         /// Deleted objects stay in effect until they return or the hold is released.
         DeletionHeld = "deletion-held",
-        /// Every discovery source is turned off. The names stay until they are released, and no longer fail over.
+        /// A discovery source is turned off. Its names stay until they are released, and no longer fail over.
         DiscoveryOff = "discovery-off",
         // The object is deleted, so it gets no Event.
         /// Deleted objects or names of a namespace stay in effect, because they are part of a hold.

@@ -8,13 +8,13 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    ClusterName, Object, ObjectKey, Resource, Timestamp,
+    ClusterName, Object, ObjectKey,
     collections::StableSort as _,
     report::{Entry, Exporter, ListId, ListState},
     site::SiteName,
 };
 
-use super::{Discovery, Output};
+use super::{Discovery, Output, reported::reported};
 use crate::store::{Model, RemoteEntry, Touched};
 
 impl Discovery {
@@ -129,8 +129,4 @@ impl Discovery {
         }
         Some((object, output))
     }
-}
-
-fn reported(created: Option<Timestamp>) -> Arc<Object> {
-    Arc::new(Object { created, ..Object::new(Resource::Reported) })
 }

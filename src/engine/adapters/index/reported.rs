@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use mcdns_model::{
-    NamespacedName, Object, ObjectKey, Resource,
+    NamespacedName, Object, ObjectKey, Resource, Timestamp,
     check::{Finding, FindingCode},
     collections::{SortedMap, SortedSet},
     export::ClientPolicy,
@@ -77,17 +77,40 @@ impl Discovery {
         }
     }
 
+    /// Sets the entries whose exports stay in effect although their source is turned off.
+    pub(crate) fn set_held(&mut self, held: SortedMap<ObjectKey, Arc<Entry>>) {
+        let before = std::mem::replace(&mut self.held, held);
+        let changed = before.keys().chain(self.held.keys()).filter(|key| before.get(*key) != self.held.get(*key));
+        self.stale.extend(changed.map(|key| (key.clone(), key.clone())));
+    }
+
+    /// Adds the held exports of an object to what the enabled sources have derived from it, unless these replace them.
+    pub(super) fn with_held_exports(
+        &self,
+        key: &ObjectKey,
+        own: Option<(Arc<Object>, Output)>,
+    ) -> Option<(Arc<Object>, Output)> {
+        let Some(Entry::Exporter(exporter)) = self.held.get(key).map(Arc::as_ref) else { return own };
+        let (object, mut output) = own.unwrap_or_else(|| (reported(exporter.created), Output::default()));
+        let derived: SortedSet<_> = output.exports.iter().map(|(record, _)| record.clone()).collect();
+        for (record, export) in &exporter.exports {
+            if !self.options.has(export.source) && !derived.contains(record) {
+                output.exports.push((record.clone(), export.clone()));
+            }
+        }
+        Some((object, output))
+    }
+
     /// Whether an object is known from this site's report.
     pub(crate) fn is_substituted(&self, key: &ObjectKey) -> bool {
-        self.substitutes.contains_key(key)
+        self.substitutes.contains_key(key) || self.held.contains_key(key)
     }
 
     /// Returns what the report has in place of an object and of the results derived from it.
     pub(super) fn substitute(&self, key: &ObjectKey) -> Option<(Arc<Object>, Output)> {
         let Entry::Exporter(exporter) = &**self.substitutes.get(key)? else { return None };
         let Exporter { created, exports, client_policies } = exporter.clone();
-        let object = Object { created, ..Object::new(Resource::Reported) };
-        Some((Arc::new(object), Output { exports, client_policies, ..Output::default() }))
+        Some((reported(created), Output { exports, client_policies, ..Output::default() }))
     }
 
     /// Returns the objects that may have an entry in the report.
@@ -123,6 +146,11 @@ impl Discovery {
         let is_empty = exporter.exports.is_empty() && exporter.client_policies.is_empty();
         (!is_empty && object.origin.is_none()).then(|| Arc::new(Entry::Exporter(exporter)))
     }
+}
+
+/// Returns the stand-in for an object that is known only from a report.
+pub(super) fn reported(created: Option<Timestamp>) -> Arc<Object> {
+    Arc::new(Object { created, ..Object::new(Resource::Reported) })
 }
 
 /// Returns the entries of `lists` in a report, without the shards that it shares with `other`.

@@ -1,6 +1,7 @@
 //! A test fixture: two servers and an agent, with one replica each, that exchange their reports.
 
 mod alerts;
+mod discovery_hold;
 mod flomesh;
 mod merging;
 
