@@ -4,14 +4,6 @@
 {{- include "mcdns.requireNamespace" (list . $system (printf "set systemNamespace=%s" .Release.Namespace)) }}
 {{- end }}
 {{- if $values.domain.name }}
-{{- /* The deletion guard cannot hold a rename, because the former Domain stays and only the settings change. */ -}}
-{{- if and .Release.IsUpgrade (not (lookup "multiclusterdns.kubefed.io/v1alpha1" "Domain" $system (toString $values.domain.name))) }}
-{{- range (lookup "multiclusterdns.kubefed.io/v1alpha1" "Domain" $system "").items }}
-{{- if eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
-{{- fail (printf "domain.name changes from %[1]s to %[2]v, which would rename every discovered service at once; if you mean that, first run `kubectl annotate domains.multiclusterdns.kubefed.io %[1]s meta.helm.sh/release-name- --namespace %[3]s`" .metadata.name $values.domain.name $system) }}
-{{- end }}
-{{- end }}
-{{- end }}
 ---
 apiVersion: multiclusterdns.kubefed.io/v1alpha1
 kind: Domain

@@ -40,6 +40,9 @@ pub(crate) struct ClaimRules {
     pub(crate) yields: bool,
     /// Whether the claim's host names must be in the zone of a Domain.
     pub(crate) needs_domain: bool,
+    /// Whether a Service also has names under the other Domains of its zone, so that the settings can change its Domain
+    /// without removing a name.
+    pub(crate) spans_domains: bool,
     /// Whether the claim can share a name with a record of the same namespace that answers with all the claim's
     /// addresses.
     pub(crate) shares_names: bool,

@@ -29,6 +29,7 @@ use crate::store::{IngressFacts, Model, ServiceFacts, ServiceShard};
 const RULES: ClaimRules = ClaimRules {
     yields: false,
     needs_domain: false,
+    spans_domains: false,
     shares_names: false,
     has_deep_wildcards: false,
     terms: Terms::RecordObject,

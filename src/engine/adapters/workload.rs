@@ -22,6 +22,7 @@ const DISCOVERED: ClaimRules = ClaimRules {
     yields: true,
     // Without the need for a Domain, any namespace of any member could publish any name.
     needs_domain: true,
+    spans_domains: true,
     // Ingresses and routes often divide the paths of one host among them.
     shares_names: true,
     has_deep_wildcards: true,

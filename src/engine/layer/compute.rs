@@ -99,8 +99,8 @@ pub(crate) struct ComputedRecord {
     pub(crate) has_levels: bool,
     /// Apex of the Domain of a service record.
     pub(crate) domain: Option<OwnerName>,
-    /// The global name of an accepted service record, with its apex. While the deletion guard holds a change of its
-    /// Domain's zone, it has one in the old zone and one in the new.
+    /// The global names of an accepted service record, each with its apex. A discovered Service has one under each Domain
+    /// of its zone. While the deletion guard holds a change of that zone, the record has names in the old and the new.
     pub(super) globals: Vec<(OwnerName, OwnerName)>,
     /// The TTL of the CNAME from a level without addresses to the level above. It is set only if the zone derives these
     /// CNAMEs from the global name, instead of storing each.
@@ -277,7 +277,14 @@ impl Context<'_> {
         }
         computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source));
         if computed.in_force() {
-            admitting.for_each(|domain| self.add_level_names(claim, template, domain, &mut computed));
+            for domain in admitting {
+                self.add_level_names(claim, template, domain, &mut computed);
+                if claim.rules.spans_domains {
+                    for other in self.zones.other_domains(domain) {
+                        self.add_level_names(claim, template, other, &mut computed);
+                    }
+                }
+            }
             self.admit_names(claim, &mut computed);
         }
         computed
@@ -291,7 +298,7 @@ impl Context<'_> {
         domain: &DomainInfo,
         computed: &mut ComputedRecord,
     ) {
-        let prefix = format!("{}.{}.{}.svc", template.service, claim.namespace, template.domain_ref);
+        let prefix = format!("{}.{}.{}.svc", template.service, claim.namespace, domain.name);
         let parsed = OwnerName::parse_host(&prefix, false).map_err(|error| error.to_string()).and_then(|prefix| {
             let labels = prefix.as_wire()[..prefix.as_wire().len() - 1].to_vec();
             let global = domain.apex.prepend_wire(&labels).map_err(|error| error.to_string())?;

@@ -3,7 +3,7 @@
 //! A record *claims* the names that it asks for, and *wants* some content at each. It gets a name only if no other
 //! record takes precedence.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::Finding;
@@ -21,8 +21,7 @@ use crate::{adapters::ClaimRules, traffic::RecordTraffic};
 #[derive(Debug)]
 pub(crate) struct RecordState {
     pub(crate) claimant: Claimant,
-    /// The global names of a service; empty for a record with host names. A service has several only while the deletion
-    /// guard holds a change of its Domain's zone.
+    /// The global names of a service, that of its own Domain first; empty for a record with host names.
     pub(crate) globals: Box<[OwnerName]>,
     pub(crate) fallback_ttl: Option<Ttl>,
     pub(crate) claims: Vec<Claim>,
@@ -42,17 +41,16 @@ pub(crate) struct RecordState {
 }
 
 impl RecordState {
-    /// Returns the global name in the same zone as one of the record's names.
+    /// Returns the global name in the same zone and Domain as one of the record's names.
     pub(crate) fn global_of(&self, name: &OwnerName) -> Option<&OwnerName> {
         if let [only] = &*self.globals {
             return Some(only);
         }
+        let common_labels = |global: &OwnerName| global.labels().zip(name.labels()).take_while(|(a, b)| a == b).count();
         let mut above = std::iter::successors(Some(name.clone()), OwnerName::parent);
         above.find_map(|suffix| {
-            self.globals
-                .iter()
-                .filter(|global| global.is_at_or_below(&suffix))
-                .min_by_key(|global| global.label_count())
+            let below = self.globals.iter().filter(|global| global.is_at_or_below(&suffix));
+            below.min_by_key(|global| (Reverse(common_labels(global)), global.label_count()))
         })
     }
 

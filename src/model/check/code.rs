@@ -106,7 +106,7 @@ finding_codes! {
     DomainNamespace = "domain-namespace", Warning;
     /// A Domain whose `domain` is not a valid name. It keeps the zone that it had before; without one it is ignored.
     DomainName = "domain-name", Error;
-    /// Two Domains with the same `domain`; the name server of the older one is used.
+    /// Two Domains have the same `domain`. Discovered Services have names under both, and the older sets the name server.
     DomainShared = "domain-shared", Warning;
     /// A `nameServer` that is neither a host name nor an address.
     NameServer = "name-server", Error;

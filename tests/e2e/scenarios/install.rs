@@ -182,20 +182,6 @@ fn change_immutable_fields(world: &World, helm: &Helm) {
     helm.run("uninstall", &[]);
 }
 
-#[test]
-fn an_upgrade_renames_the_domain_only_on_purpose() {
-    let world = World::joined(1);
-    let [helm, _] = Helm::both(&world);
-    helm.run("install", &["--skip-crds", "--set", "domain.name=galactic,domain.zone=example.com"]);
-    let renamed = ["--set", "domain.name=galatic,domain.zone=example.com"];
-    let consent = "annotate domains.multiclusterdns.kubefed.io galactic meta.helm.sh/release-name- --namespace \
-                   kube-federation-system";
-    helm.refuses(&renamed, consent);
-    kubectl(&world, consent);
-    helm.run("upgrade", &renamed);
-    helm.run("uninstall", &[]);
-}
-
 /// Runs kubectl against the host, in the top of the repository.
 #[track_caller]
 pub(crate) fn kubectl(world: &World, arguments: &str) -> String {

@@ -133,13 +133,13 @@ fn read_name_server(
 
 pub(super) fn shared_apex(first: &DomainInfo, other: &DomainInfo, model: &Model, options: &Options) -> Finding {
     let key = NamespacedName { namespace: options.system_namespace.clone(), name: other.name.clone() };
-    let message = format!("Domain {} also uses {}; both create names in the same zone", first.name, other.apex);
+    let message = format!("Domain {} also uses {}; discovered Services have names under both", first.name, other.apex);
     let finding = match model.domains.get(&key) {
         Some(object) => about(FindingCode::DomainShared, &key, object, &message),
         None => Finding::new(FindingCode::DomainShared, message),
     };
     finding.field("domain").help(format!(
-        "the older one, {}, sets the name servers; give one of them another domain if that is not intended",
+        "the older one, {}, sets the name servers; delete one of them once no client uses its names",
         first.name
     ))
 }

@@ -159,6 +159,12 @@ impl Zones {
         self.domains.get(name).map_or(&[], Vec::as_slice)
     }
 
+    /// Returns the other Domains that have the zone of `domain`.
+    pub(super) fn other_domains(&self, domain: &DomainInfo) -> impl Iterator<Item = &DomainInfo> {
+        let of_zone = self.by_apex(&domain.apex).into_iter().flat_map(|zone| &zone.domains);
+        of_zone.filter(|other| other.name != domain.name)
+    }
+
     /// Returns the zones of Domains at and above a name, the nearest first.
     pub(super) fn with_domains_above(&self, name: &OwnerName) -> impl Iterator<Item = &ZoneInfo> {
         let above = std::iter::successors(Some(name.clone()), OwnerName::parent);
