@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{EndpointId, Timestamp, collections::SortedSet};
 
-use super::{Claimant, Context, claims::Claims, compose::Slot, foreign::ForeignEndpoints};
+use super::{Claimant, Context, claims::Claims, compose::Slot, foreign::ForeignEndpoints, zones::Zones};
 use crate::guard::GuardReader;
 
 /// The objects that compete for one name, in order of precedence.
@@ -38,6 +38,16 @@ impl<'a> Contest<'a> {
 
     pub(super) fn namespaces(&self) -> BTreeSet<Arc<str>> {
         self.records.iter().map(|one| one.namespace()).chain(self.endpoint_namespaces()).cloned().collect()
+    }
+
+    /// If the name is one of a Service, returns the namespace that gets it whoever came first: a competitor to which a
+    /// Domain assigns the name, or else the namespace of that Service.
+    pub(super) fn entitled(&self, name: &OwnerName, zones: &Zones) -> Option<&'a Arc<str>> {
+        let services = self.records.iter().filter(|record| record.has_levels);
+        let of_service =
+            services.map(|record| record.namespace()).find(|namespace| zones.is_own_service_name(namespace, name))?;
+        let mut competitors = self.records.iter().map(|record| record.namespace()).chain(self.endpoint_namespaces());
+        competitors.find(|namespace| zones.is_assigned(namespace, name)).or(Some(of_service))
     }
 
     /// Returns the namespace that gets the name if it has no holder.

@@ -6,10 +6,9 @@
 //! Replicas follow their leader. If sites disagree, each chooses among their holders the one whose object ranks first
 //! by kind and age, so they converge. While data is incomplete, no holder is forgotten.
 //!
-//! Two rules take precedence over the recorded holders: a [former holder](super::former_holders) that returns gets its
-//! name back, and a holder whose object has an error, and so only a [suspended claim](super::suspended), keeps its
-//! name. Neither rule applies while a linked server runs an mcdns version without them, because the servers would then
-//! disagree.
+//! Three rules take precedence over the recorded holders, in this order: the names of a Service go to its namespace, a
+//! [former holder](super::former_holders) that returns gets its name back, and a holder whose object has an error, and
+//! so only a [suspended claim](super::suspended), keeps its name.
 //!
 //! Each *layer*, the computed names of one view, has its own holders. They are decided again in each *step*, which
 //! applies one batch of changes.
@@ -165,13 +164,20 @@ impl Layer {
         let namespaces = contest.namespaces();
         let inputs = NameInputs { step, context, name, namespaces: &namespaces, before };
 
-        let suspended = self.suspended_holder(&inputs);
-        let former = self.former_holder(&inputs, suspended.as_ref());
+        let entitled = if namespaces.len() > 1 { contest.entitled(name, context.zones) } else { None };
+        let (suspended, former) = if entitled.is_some() {
+            (None, None)
+        } else {
+            let suspended = self.suspended_holder(&inputs);
+            let former = self.former_holder(&inputs, suspended.as_ref());
+            (suspended, former)
+        };
         let returned = former.as_ref().and_then(|former| namespaces.get(&former.namespace));
         let has_rival = namespaces.len() > 1 || suspended.is_some();
         let holder = match (returned, &suspended) {
             (Some(returned), _) => has_rival.then_some(returned),
             (None, Some(suspended)) => Some(suspended),
+            (None, None) if entitled.is_some() => entitled,
             (None, None) => contest.first_of(&context, &self.candidates(step, name, &namespaces, before)),
         };
         let is_unanswered = holder.is_some_and(|holder| !namespaces.contains(holder));

@@ -67,9 +67,16 @@ impl Zones {
     }
 
     /// Whether `name` is a service name of `namespace`, for which it needs no rule.
-    pub(super) fn is_own_service_name(&self, namespace: &str, name: &OwnerName) -> bool {
+    pub(crate) fn is_own_service_name(&self, namespace: &str, name: &OwnerName) -> bool {
         let mut enclosing = self.zone_of(name).into_iter().flat_map(|zone| &self.list[zone].admission.enclosing);
         enclosing.any(|domain| domain.is_service_name_of(name, namespace, &self.levels))
+    }
+
+    /// Whether a Domain's `namespaceRules` assign `name` to `namespace`.
+    pub(crate) fn is_assigned(&self, namespace: &str, name: &OwnerName) -> bool {
+        let governing = self.zone_of(name).into_iter().flat_map(|zone| &self.list[zone].admission.governing);
+        let mut entries = governing.flat_map(|domain| domain.rules.namespace_rules.iter().flatten());
+        entries.any(|entry| *entry.namespace == *namespace && rules::assigns(entry, name))
     }
 
     /// Checks that objects in `namespace` may claim anything in the zone of `name`.

@@ -34,7 +34,7 @@ pub(super) fn own_patterns<'r>(rules: &'r [NamespaceRule], namespace: &'r str) -
 
 /// Whether the entry is for one namespace, and spells out `name`. The pattern `*.example.com` spells out only the
 /// wildcard name itself, not the names below `example.com`.
-fn assigns(rule: &NamespaceRule, name: &OwnerName) -> bool {
+pub(super) fn assigns(rule: &NamespaceRule, name: &OwnerName) -> bool {
     let spells_out = |pattern: &String| match NamespaceRule::expand(pattern, &rule.namespace) {
         Some((base, true)) => name.is_wildcard() && name.parent() == Some(base),
         Some((base, false)) => *name == base,

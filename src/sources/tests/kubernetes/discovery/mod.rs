@@ -25,6 +25,7 @@ mod proxies;
 mod record_sets;
 mod replaced_load_balancers;
 mod routers;
+mod service_names;
 mod sharing;
 mod suite;
 mod view_annotation;
