@@ -137,7 +137,8 @@ pub fn weight_of_set(routing: &Routing) -> Result<Option<u32>, &'static str> {
     }
     match routing.properties.get(Routing::FAILOVER).map(|role| role.to_uppercase()).as_deref() {
         None => Ok(None),
-        Some("PRIMARY") => Ok(Some(1)),
+        // An invalid role has the weight 1, so a misspelt standby gets almost no traffic beside its primary.
+        Some("PRIMARY") => Ok(Some(255)),
         Some("SECONDARY") => Ok(Some(0)),
         Some(_) => Err("PRIMARY or SECONDARY"),
     }

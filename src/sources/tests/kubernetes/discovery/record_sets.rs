@@ -596,3 +596,16 @@ fn only_a_name_of_mcdns_or_from_a_status_is_followed() {
     let follows = |target: &str| files.engine.default_view().follows_target(&host(), &target.parse().expect("a name"));
     assert_eq!(["lb.test", HOST, "cdn.test", "other.example.com"].map(follows), [true, true, false, false]);
 }
+
+#[rstest]
+#[case::standby("PRIMARY", "SECONDRY")]
+#[case::primary("PRIMRY", "SECONDARY")]
+fn a_misspelt_role_leaves_the_traffic_at_the_primary_until_it_fails(#[case] primary: &str, #[case] standby: &str) {
+    let primary = format!("set-identifier=a aws-failover={primary}");
+    let standby = format!("set-identifier=b aws-failover={standby}");
+    let mut files = federation(&[(OHIO, &primary), (PARIS, &standby)]);
+    let shares = answers(&files, HOST, 1);
+    assert!(["1", "1, 2: 0%"].contains(&&*shares), "{shares}");
+    OHIO.set_ready(&mut files, false);
+    assert_eq!(answers(&files, HOST, 1), "2");
+}
