@@ -174,7 +174,10 @@ impl Evaluator<'_> {
             "the health check only sees a redirect to HTTPS in {}, which a proxy sends even if the application is down",
             pools.join(", ")
         );
-        let help = format!("set `protocol: HTTPS` and the HTTPS port in spec.healthCheck of TrafficPolicy {policy}");
+        let help = format!(
+            "let mcdns reach the HTTPS port, or set `protocol: HTTPS` and a port that it can reach in spec.healthCheck of \
+             TrafficPolicy {policy}"
+        );
         Some(Finding::new(Reason::RedirectDefeatsCheck, message).with_severity(Severity::Warning).help(help))
     }
 }

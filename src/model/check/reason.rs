@@ -213,7 +213,7 @@ reasons! {
         TtlDefeatsCheck = "ttl-defeats-check",
         /// A drain waits until cached answers with the long TTL of a name have expired.
         TtlDelaysDrain = "ttl-delays-drain",
-        /// An HTTP health check passes with a redirect to HTTPS, which a proxy sends even if the application is down.
+        /// An HTTP health check passes on a redirect to HTTPS alone, because the HTTPS port gives mcdns no response.
         RedirectDefeatsCheck = "redirect-defeats-check",
         /// The check of a Ready member fails, or the check of any member cannot be probed.
         ClusterCheckFailing = "cluster-check-failing" [topic: Members],
