@@ -281,10 +281,10 @@ impl EvaluationAtName<'_> {
             Some((address, Some(location))) => format!("keeps the pools nearest to {address}: {location}"),
         };
         let limit = policy.max_addresses.map(|limit| format!("at most {limit} per answer"));
-        let mut decided = self.audience.own().pools.iter();
-        let is_pinned = self.audience.pinned_tier > 0 || decided.any(|one| one.removal == Some(Removal::Pinned));
+        let applies_at_levels = self.audience.pinned_tier > 0 || policy.failover.failback == Failback::Manual;
         let failover = self.failover(record);
-        let failover = if is_pinned { failover } else { or_skipped(!policy.failover.tiers.is_empty(), failover) };
+        let failover =
+            if applies_at_levels { failover } else { or_skipped(!policy.failover.tiers.is_empty(), failover) };
         let summaries = [
             ("eligibility", self.eligibility()),
             ("health", self.health()),

@@ -161,8 +161,9 @@ impl ComputedRecord {
     /// Returns the clusters and external targets in use at any name, each with its addresses.
     pub(crate) fn used_pools(&self) -> Vec<(&ClusterName, &BTreeSet<IpAddr>)> {
         let pools = self.traffic.published_pools();
-        let used =
-            pools.filter(|(_, decided)| if self.has_levels { decided.is_in_levels() } else { decided.is_live() });
+        let used = pools.filter(|(_, decided)| {
+            decided.is_live() || self.has_levels && self.traffic.general.answers_at_levels(decided)
+        });
         used.map(|(pool, decided)| (&pool.name, &decided.addresses)).collect()
     }
 

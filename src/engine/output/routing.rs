@@ -122,7 +122,14 @@ impl AudienceResult {
             }
             let pools: Vec<_> = if with_standbys {
                 let located = family.pools().filter(|(index, _)| coverage.includes(&self.pools[*index]));
-                located.filter(|(_, decided)| decided.is_in_levels() || decided.is_reserve() && !is_level).collect()
+                let may_answer = |decided| {
+                    if is_level {
+                        self.answers_at_levels(decided)
+                    } else {
+                        decided.is_in_levels() || decided.is_reserve()
+                    }
+                };
+                located.filter(|(_, decided)| may_answer(decided)).collect()
             } else {
                 self.remaining_at(family, &coverage).into_iter().map(|one| (one.index, one.decided)).collect()
             };
@@ -267,14 +274,16 @@ impl ServedView<'_> {
         failed
     }
 
-    /// Returns those of these region and availability-zone names from which a health check, a drain or a pin has
-    /// removed a pool. If such a name is empty, that is intended.
+    /// Returns those of these region and availability-zone names from which a health check, a drain, a pin or
+    /// `failback: Manual` has removed a pool. If such a name is empty, that is intended.
     pub fn withdrawn_levels(&self, names: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let records: BTreeSet<RecordId> = names.iter().filter_map(|name| self.owner_of(name)).collect_btree();
         let mut withdrawn = BTreeSet::new();
         for (evaluation, coverages) in records.iter().filter_map(|record| self.evaluate_with_coverage(record)) {
             let removed = evaluation.published_pools().filter(|(_, decided)| {
-                decided.is_reserve()
+                let is_manual_standby = decided.is_in_levels() && !evaluation.general.answers_at_levels(decided);
+                is_manual_standby
+                    || decided.is_reserve()
                     || matches!(
                         decided.removal,
                         Some(Removal::Failing | Removal::Pending | Removal::Drained(_) | Removal::Pinned)

@@ -11,7 +11,9 @@ use mcdns_model::{
     ClusterName,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::ClusterTarget,
-    traffic::{AnswerPool, Decision, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Stage, SteeredName},
+    traffic::{
+        AnswerPool, Decision, Failback, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Removal, Stage, SteeredName,
+    },
 };
 
 use super::{AudienceResult, evaluation::Evaluation};
@@ -101,6 +103,13 @@ impl Evaluation {
 }
 
 impl AudienceResult {
+    /// Whether a pool answers at the names of its region and availability zones. With `failback: Manual` a standby does
+    /// not, because only one tier may get writes.
+    pub(crate) fn answers_at_levels(&self, decided: &PoolDecision) -> bool {
+        let is_manual = self.policy.failover.failback == Failback::Manual;
+        decided.is_in_levels() && !(is_manual && decided.removal == Some(Removal::Standby))
+    }
+
     /// Returns the pools that answer at a name, once for each family.
     pub(crate) fn pools_at<'a>(&self, decision: &'a Decision, coverage: &Coverage) -> Vec<PoolAtName<'a>> {
         decision.families.iter().flat_map(|family| self.family_at(decision, family, coverage)).collect()
@@ -126,7 +135,7 @@ impl AudienceResult {
     ) -> Cow<'a, Coverage> {
         let Coverage::Level { region, above, .. } = coverage else { return Cow::Borrowed(coverage) };
         let has_remaining = |family: &FamilyDecision, at: &Coverage| {
-            family.pools().any(|(index, decided)| decided.is_in_levels() && at.includes(&self.pools[index]))
+            family.pools().any(|(index, decided)| self.answers_at_levels(decided) && at.includes(&self.pools[index]))
         };
         // Without a policy or a drain, the levels of a record with a ready cluster have only their own addresses.
         let is_lost = self.climbs
@@ -149,7 +158,8 @@ impl AudienceResult {
     pub(crate) fn remaining_at<'a>(&self, family: &'a FamilyDecision, coverage: &Coverage) -> Vec<PoolAtName<'a>> {
         let is_level = matches!(coverage, Coverage::Level { .. });
         let remaining = family.pools().filter(|(index, decided)| {
-            coverage.includes(&self.pools[*index]) && if is_level { decided.is_in_levels() } else { decided.is_live() }
+            let answers = if is_level { self.answers_at_levels(decided) } else { decided.is_live() };
+            answers && coverage.includes(&self.pools[*index])
         });
         let weigh = |(index, decided)| PoolAtName {
             index,

@@ -193,7 +193,7 @@ impl AudienceResult {
             return None;
         }
         let decided = &self.own().pools[index];
-        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && decided.is_in_levels();
+        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && self.answers_at_levels(decided);
         Some(match &decided.removal {
             Some(removal) if !ignores_tiers => removal.clone(),
             _ => Removal::Weightless { is_near: false },

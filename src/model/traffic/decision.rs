@@ -69,7 +69,7 @@ pub struct FamilyDecision {
 /// What happens to one pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolDecision {
-    /// The step that removed it, if any. Region and availability-zone names ignore tiers, but not pins.
+    /// The step that removed it, if any. Region and availability-zone names ignore automatic tiers, but not pins.
     pub removal: Option<Removal>,
     /// Its addresses after the health step.
     pub addresses: BTreeSet<IpAddr>,

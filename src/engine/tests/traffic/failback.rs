@@ -162,7 +162,7 @@ fn no_level_leads_to_the_old_primary_until_a_manual_failback(#[case] seconds: i6
     federation.wait_until(seconds);
     federation.fail(&[]);
     assert_eq!(federation.content(""), "A 3");
-    assert_eq!(federation.content("us"), "A 2");
+    assert_eq!(federation.content("us"), "CNAME P.example.com.");
     assert_eq!(federation.content("us1.us"), "CNAME P.us.example.com.");
     assert_eq!(federation.answers("us1.us"), "unsteered");
 
@@ -179,10 +179,18 @@ fn no_level_leads_to_the_old_primary_until_a_manual_failback(#[case] seconds: i6
 }
 
 #[test]
-fn levels_keep_standbys_and_a_primary_whose_failback_is_only_delayed() {
-    assert_eq!(with_policy(THREE, manual("a | b | c")).content("eu"), "A 3");
+fn a_standby_of_a_manual_failover_is_in_its_regional_name_only_while_it_serves() {
+    let mut federation = with_policy(THREE, manual("a | b | c"));
+    assert!(federation.content("eu").starts_with("CNAME "), "{}", federation.content("eu"));
+    assert_eq!(federation.content("us"), "A 1");
+    federation.fail(&["10.0.0.1", "10.0.0.2"]);
+    assert_eq!(federation.content("eu"), "A 3");
+}
 
+#[test]
+fn levels_keep_the_standbys_of_an_automatic_failover_and_a_primary_whose_failback_is_delayed() {
     let mut federation = with_policy(THREE, delayed("a | c"));
+    assert_eq!(federation.content("eu"), "A 3");
     federation.fail(&["10.0.0.1"]);
     federation.fail(&[]);
     assert_eq!(federation.content(""), "A 3");

@@ -54,7 +54,6 @@ fn the_old_primary_gets_no_write_while_the_copies_of_the_policy_differ() {
         });
         shop.assert_no_stale_write("Ohio restarts without state", |shop| shop.start_pods(&[OHIO], Site::replace_pod));
         shop.apply_policy_at(OHIO);
-        shop.use_global_name();
         shop.assert_no_stale_write("the tiers are swapped only at Tokyo", fail_back_too_early);
         shop.rebuild(OHIO);
         shop.assert_no_stale_write("the tiers are swapped at both sites", keep_tokyo);

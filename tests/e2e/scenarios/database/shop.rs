@@ -6,7 +6,7 @@ use std::{
     fs,
     net::SocketAddr,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
     },
     thread,
@@ -31,7 +31,7 @@ use support::process::installed;
 use crate::{site_configuration::until_printed, site_proofs::monitor::Monitor, traffic_guides::Guide};
 
 pub(super) const NAME: &str = "orders.shop.galactic.svc.example.com";
-/// The name of Ohio's region, which the client uses at first. Without Ohio, it is a CNAME to [`NAME`].
+/// The name of Ohio's region, which the client uses. Without Ohio, it is a CNAME to [`NAME`].
 const REGIONAL_NAME: &str = "orders.shop.galactic.svc.r1.example.com";
 pub(super) const ORDERS: &str = "shop/orders";
 pub(super) const OHIO: &str = "ohio";
@@ -53,8 +53,6 @@ pub(super) struct Shop<'a> {
     databases: [Postgres; 2],
     failed_writes: Arc<AtomicU64>,
     is_pinned: Arc<AtomicBool>,
-    /// The name through which the client writes.
-    client_name: Arc<Mutex<&'static str>>,
 }
 
 /// Follows the section "Prepare", starts the client, and runs `test`.
@@ -95,7 +93,6 @@ impl<'a> Shop<'a> {
             sites,
             failed_writes: Arc::default(),
             is_pinned: Arc::default(),
-            client_name: Arc::new(REGIONAL_NAME.into()),
         }
     }
 
@@ -117,20 +114,13 @@ impl<'a> Shop<'a> {
     fn start_client(&self) -> Monitor {
         let resolver = self.resolver.address;
         let failed_writes = self.failed_writes.clone();
-        let client_name = self.client_name.clone();
         Monitor::start(move || {
-            let name = *client_name.lock().expect("no panic");
-            let result =
-                resolve(resolver, name).and_then(|host| postgres::query(&host, "INSERT INTO orders DEFAULT VALUES"));
+            let result = resolve(resolver, REGIONAL_NAME)
+                .and_then(|host| postgres::query(&host, "INSERT INTO orders DEFAULT VALUES"));
             failed_writes.fetch_add(result.is_err().into(), SeqCst);
             thread::sleep(PAUSE);
             Ok(())
         })
-    }
-
-    /// Moves the client to the global name. Without a pin that removes it, a standby has its regional name.
-    pub(super) fn use_global_name(&self) {
-        *self.client_name.lock().expect("no panic") = NAME;
     }
 
     pub(super) fn database(&self, site: &str) -> &Postgres {
@@ -236,11 +226,7 @@ impl<'a> Shop<'a> {
         let is_pinned = self.is_pinned.clone();
         let is_ready = move || matches!(request(admin, "GET", "/readyz", None), Ok((200, _)));
         let has_ohio = move |name| dns::ask_from(machine, server, name).is_ok_and(|one| one.data.contains(&stale));
-        let client_name = self.client_name.clone();
-        let leads_to_ohio = move || {
-            let name = *client_name.lock().expect("no panic");
-            has_ohio(NAME) || has_ohio(name)
-        };
+        let leads_to_ohio = move || has_ohio(NAME) || has_ohio(REGIONAL_NAME);
         Monitor::start(move || {
             // The test may restart the server between two requests.
             let is_wrong =

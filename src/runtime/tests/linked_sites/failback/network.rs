@@ -397,9 +397,7 @@ impl Network {
                 *since += 1;
             }
             let regional = self.replicas[pod].process.server.query(&name_of(REGIONAL)).unwrap_or_default();
-            // Swapped tiers make the pin void, and the old primary a standby, which regional names have.
-            let is_void = *self.policy.failover.tiers[0].clusters[0] != *SITES[PRIMARY];
-            let is_in_region = !is_void && regional.contains(&self.world.address(PRIMARY));
+            let is_in_region = regional.contains(&self.world.address(PRIMARY));
             let has_primary = *answer == Some(PRIMARY) || is_in_region;
             assert!(*since == self.world.elapsed.as_secs() || !has_primary, "{pod:?} ignores {pin:?}");
         }

@@ -81,11 +81,11 @@ fn a_lost_primary_that_returns_gets_no_traffic_until_a_person_acts() {
 #[test]
 fn the_regional_name_has_a_recovered_primary_only_after_the_failback() {
     let mut network = Network::new(2, Failback::Manual, false, 2);
-    assert_eq!(network.published_in_region(), [PRIMARY, STANDBY].into());
+    assert_eq!(network.published_in_region(), [PRIMARY].into());
     run(&mut network, &[Step::Outage(PRIMARY, 20), Step::Wait(19)]);
     network.run(Step::Wait(45), Network::check_primary_is_out);
     run(&mut network, &[Step::FailBack(STANDBY), Step::Wait(8)]);
-    assert_eq!(network.published_in_region(), [PRIMARY, STANDBY].into());
+    assert_eq!(network.published_in_region(), [PRIMARY].into());
 }
 
 #[test]
