@@ -103,7 +103,7 @@ spec:
                     self.matches(r'^(\w([-\w]{0,61}\w)?([.]\w([-\w]{0,61}\w)?)*)?$') ||
                     self.matches('[[:^ascii:]]')
               recordTTL:
-                description: TTL in seconds; 0 means 180.
+                description: TTL in seconds; 0 means 180, or 60 with a health check.
                 format: int64
                 maximum: 2147483647
                 minimum: 0

@@ -7,12 +7,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_answer::clients::stable_hash;
-use mcdns_engine::{DEFAULT_TTL, EmptyLevels};
+use mcdns_dns::Ttl;
+use mcdns_engine::EmptyLevels;
 use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector, collections::CollectBTree as _, view::definitions};
 
 use super::{Grant, Settings, ZoneSettings};
 
 type Lines = BTreeSet<String>;
+
+/// The value of `sources.discovery.ttl` that has no line. It is the same in all releases, whatever their default, so
+/// that equal digests mean equal TTLs.
+const UNLISTED_DISCOVERY_TTL: Ttl = 180;
 
 /// Returns the digest of each topic.
 pub(super) fn of(settings: &Settings) -> BTreeMap<String, String> {
@@ -51,7 +56,7 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
         answers.insert("views".to_owned());
     }
     // Only servers apply this TTL, so it is not in the topic `discovery`, which agents have too.
-    if settings.discovery_ttl() != DEFAULT_TTL {
+    if settings.discovery_ttl() != UNLISTED_DISCOVERY_TTL {
         answers.insert(format!("discovery ttl {}", settings.discovery_ttl()));
     }
     vec![
@@ -124,7 +129,8 @@ mod tests {
     #[case("serve: {zones: [{apex: example.com, soa: {negativeTtl: 5}}]}", Some("zones"))]
     #[case("serve: {zones: [{apex: example.com, dnssec: {enabled: true}}]}", Some("signing"))]
     #[case("sources: {discovery: {from: [annotations]}}", Some("discovery"))]
-    #[case("sources: {discovery: {ttl: 3m}}", None)]
+    #[case("sources: {discovery: {ttl: 1m}}", None)]
+    #[case("sources: {discovery: {ttl: 3m}}", Some("answers"))]
     #[case("sources: {discovery: {ttl: 30}}", Some("answers"))]
     #[case("emptyLevels: omit", Some("answers"))]
     fn only_settings_that_change_answers_differ(#[case] text: &str, #[case] expected: Option<&str>) {
@@ -156,12 +162,19 @@ publish: {manager: prod, to: [{name: vpc, view: a, zones: [example.com], memory:
     }
 
     #[test]
+    fn the_default_ttl_has_a_line() {
+        let lines: Lines = topics(&settings("")).into_iter().flat_map(|(_, lines)| lines).collect();
+        assert!(lines.contains("discovery ttl 60"), "{lines:?}");
+    }
+
+    #[test]
     fn the_hashed_lines_are_sorted_and_never_change() {
         let settings = settings(
             "
 sources:
   discovery:
     domain: galactic
+    ttl: 180
     from: [labels, annotations]
     selector: {matchExpressions: [{key: tier, operator: NotIn, values: [b, a]}, {key: old, operator: DoesNotExist}]}
 serve:

@@ -64,7 +64,7 @@ use field::{Field, Location};
 use layers::{LAME_DUCK_VARIABLE, Layers, Row, flag};
 use mcdns_answer::clients::ClientOptions;
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_engine::{DEFAULT_TTL, EmptyLevels, Options, Setup, StatusEntries, TrafficOptions};
+use mcdns_engine::{EmptyLevels, FAILOVER_TTL, Options, Setup, StatusEntries, TrafficOptions};
 use mcdns_model::{
     LabelSelector, bounded,
     check::{Finding, FindingCode},
@@ -586,7 +586,7 @@ impl Settings {
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             views: views::read(layers, document),
             annotation_prefix: layers.optional(&document.sources.discovery.annotation_prefix, None),
-            discovery_ttl: layers.value(&document.sources.discovery.ttl, DEFAULT_TTL),
+            discovery_ttl: layers.value(&document.sources.discovery.ttl, FAILOVER_TTL),
             token_files: token_files::read(layers, &document.sources.token_files),
             admin: layers.value_or_flag(
                 &document.admin.listen,

@@ -55,7 +55,7 @@ pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
 pub use layer::{HolderRole, NameState, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{
-    DEFAULT_TTL, DynamicRecords, EmptyLevels, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
+    DynamicRecords, EmptyLevels, FAILOVER_TTL, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
     TrafficOptions, ZoneOptions,
 };
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};

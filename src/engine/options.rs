@@ -14,7 +14,9 @@ use mcdns_model::{
     view::View,
 };
 
-pub use mcdns_model::endpoint::DEFAULT_TTL;
+/// The default TTL of discovered names and of names with a health check, in seconds. A lower one would shorten
+/// failovers further, but some providers refuse it.
+pub const FAILOVER_TTL: Ttl = 60;
 
 /// The default TTL of SOA records, NS records and name-server addresses, in seconds.
 pub(crate) const INFRASTRUCTURE_TTL: Ttl = 3600;
@@ -151,7 +153,7 @@ impl Default for Setup {
         Self {
             options: Options::default(),
             discovery: DiscoveryOptions::default(),
-            discovery_ttl: DEFAULT_TTL,
+            discovery_ttl: FAILOVER_TTL,
             traffic: TrafficOptions::default(),
             views: Vec::new(),
             member_selector: LabelSelector::default(),

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// TTL of records that set none or 0, in seconds (as in KubeFed).
+/// TTL of record objects and DNSEndpoint entries that set none or 0, in seconds (as in KubeFed).
 pub const DEFAULT_TTL: Ttl = 180;
 
 /// A usable entry of a DNSEndpoint.

@@ -272,6 +272,37 @@ async fn a_thousand_global_names_overtake_regional_and_new_names() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_failover_overtakes_rewrites_that_only_change_the_ttl() {
+    let zone = Fixture::new(AWS).start("test");
+    let hosts = many(2000, "host");
+    zone.want(&hosts, BOTH);
+    zone.synced().await;
+    let mut changed = ChangedNames::default();
+    for (owner, wanted) in &mut zone.fixture.state().wanted {
+        wanted.rrsets.iter_mut().for_each(|rrset| rrset.ttl = 180);
+        changed.names.insert(owner.clone(), "the test".into());
+    }
+    zone.handle.changed(&changed);
+    seconds(2).await;
+    let has_old_ttl = |label: &&String| {
+        let sets = zone.fixture.store.sets(&zone.apex);
+        sets[&name(&format!("{label}.test"))].iter().all(|set| set.ttl == Some(60))
+    };
+    let failing: Vec<_> = hosts.iter().rev().filter(has_old_ttl).take(20).collect();
+    assert_eq!(failing.len(), 20);
+
+    zone.want(&failing, ONE);
+    seconds(1).await;
+    assert_eq!(zone.count(&failing, ONE), 20);
+    assert!(zone.handle.report().borrow().pending > 1000);
+    assert_eq!(zone.fixture.store.sets(&zone.apex).len(), hosts.len(), "no name is deleted for its rewrite");
+
+    zone.synced().await;
+    let sets = zone.fixture.store.sets(&zone.apex);
+    assert_eq!(sets.values().flatten().filter(|set| set.ttl == Some(180)).count(), hosts.len() - 20);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stream_of_edits_takes_at_most_two_requests_a_second() {
     let zone = Fixture::new(AWS).start("test");
     let hosts = many(200, "host");

@@ -189,7 +189,7 @@ dnsEndpoints.groups                         multiclusterdns.kubefed.io  default
 dnsEndpoints.read                           -                           default
 dnsEndpoints.view                           -                           default
 sources.discovery.annotationPrefix          -                           default
-sources.discovery.ttl                       180                         default
+sources.discovery.ttl                       60                          default
 admin.listen                                127.0.0.1:8080              default
 admin.authenticate                          actions                     default
 admin.trustLoopback                         true                        default

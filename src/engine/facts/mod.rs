@@ -26,6 +26,7 @@ use mcdns_model::{
     Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
     collections::{CollectBTree as _, SortedSet},
     discovery::DiscoveryOptions,
+    endpoint::DEFAULT_TTL,
     traffic::{Location, Policy},
 };
 
@@ -40,7 +41,7 @@ pub use self::{
 use self::{cleared::ClearedStatuses, clusters::Clusters};
 use crate::{
     adapters::Discovery,
-    options::{DEFAULT_TTL, Options, Setup},
+    options::{FAILOVER_TTL, Options, Setup},
     store::{Model, Touched},
 };
 
@@ -136,10 +137,11 @@ impl Facts {
         self.geolocated_zones.contains(apex)
     }
 
-    /// Returns the TTL of a record for which neither its objects nor a policy set one.
-    pub(crate) fn default_ttl(&self, source: &ObjectRef) -> Ttl {
+    /// Returns the TTL of a record for which neither its objects nor its policy set one.
+    pub(crate) fn default_ttl(&self, source: &ObjectRef, policy: &Policy) -> Ttl {
         match source {
             ObjectRef::Record(record) if record.object_key().is_none() => self.discovery_ttl,
+            _ if policy.health_check.is_some() => FAILOVER_TTL,
             _ => DEFAULT_TTL,
         }
     }

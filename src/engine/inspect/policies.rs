@@ -5,7 +5,6 @@
 
 use std::{cell::OnceCell, collections::BTreeSet, sync::Arc};
 
-use mcdns_dns::Ttl;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadRef,
     check::{Finding, Reason, Severity},
@@ -17,14 +16,12 @@ use super::{Inspector, failback::PinOutlook};
 use crate::{
     condition::{RecordCondition, condition, summarize},
     layer::WantedContent,
+    options::FAILOVER_TTL,
     traffic::{RecordHealthState, TrackedHealth},
 };
 
 /// The `reason` of the Conflict condition when it is true.
 const CONFLICT: &str = "RecordTaken";
-
-/// The highest TTL that suits a health check, in seconds.
-const MAX_CHECKED_TTL: Ttl = 60;
 
 /// A cache of [`crate::Facts::unread_workloads`], filled only if a target is missing.
 type UnreadWorkloads = OnceCell<BTreeSet<RecordId>>;
@@ -175,11 +172,11 @@ impl Inspector<'_> {
         };
         let records = self.records_governed_by(name).into_iter();
         let (ttl, record) = records.filter_map(|record| Some((ttl_of(&record)?, record))).max()?;
-        (ttl > MAX_CHECKED_TTL).then(|| {
+        (ttl > FAILOVER_TTL).then(|| {
             let message =
                 format!("clients keep an address of {record} for up to {ttl} s after it fails its health check");
             let finding = Finding::new(Reason::TtlDefeatsCheck, message).with_severity(Severity::Warning);
-            finding.field("spec.ttl").help(format!("set it to {MAX_CHECKED_TTL} or less; 10 suits most checks"))
+            finding.field("spec.ttl").help(format!("set it to {FAILOVER_TTL} or less; 10 suits most checks"))
         })
     }
 

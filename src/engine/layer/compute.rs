@@ -276,7 +276,7 @@ impl Context<'_> {
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
-        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source));
+        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source, &computed.traffic.general.policy));
         if computed.in_force() {
             for domain in admitting {
                 self.add_level_names(claim, template, domain, &mut computed);
@@ -381,7 +381,7 @@ impl Context<'_> {
     }
 
     fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: ComputedRecord) -> ComputedRecord {
-        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source));
+        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source, &computed.traffic.general.policy));
         if !computed.in_force() {
             return computed;
         }

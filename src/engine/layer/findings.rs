@@ -191,9 +191,8 @@ impl Refusal {
                 };
                 finding(FindingCode::DomainMissing, "spec.domainRef").help(help)
             }
-            Self::TtlOutOfRange { .. } => {
-                finding(FindingCode::TtlOutOfRange, "spec.recordTTL").help("use 0 to 2147483647 seconds; 0 means 180")
-            }
+            Self::TtlOutOfRange { .. } => finding(FindingCode::TtlOutOfRange, "spec.recordTTL")
+                .help("use 0 to 2147483647 seconds; 0 selects the default"),
             Self::NamespaceNotAllowed { name, denial } => {
                 let finding = Finding::new(FindingCode::NamespaceNotAllowed, self.to_string());
                 name.iter().fold(finding.help(denial.help(namespace)), Finding::with_dns_name)

@@ -104,7 +104,7 @@ impl<'a> Context<'a> {
     fn ttl_of_cname(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Ttl {
         let written = Ttl::try_from(claim.ttl).ok().filter(|ttl| *ttl != 0);
         let lowest = written.into_iter().chain(computed.traffic.general.policy.ttl).min();
-        lowest.unwrap_or_else(|| self.facts.default_ttl(&claim.source))
+        lowest.unwrap_or_else(|| self.facts.default_ttl(&claim.source, &computed.traffic.general.policy))
     }
 
     /// Returns [`DifferingTargets::oldest`].

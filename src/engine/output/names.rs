@@ -17,6 +17,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_address};
 use mcdns_model::{
     ObjectKey, RecordId,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
+    endpoint::DEFAULT_TTL,
     steering::ClusterTarget,
     view::{View, is_private},
 };
@@ -26,7 +27,6 @@ use super::ServedView;
 use crate::{
     adapters::Workload,
     layer::{RecordState, UnresolvedNames, Winner},
-    options::DEFAULT_TTL,
     update::Update,
     wire::alias_rrset,
 };

@@ -5,9 +5,11 @@ use serde_json::json;
 use support::api_server::Fault;
 
 use super::{
+    assert_answers,
     linked_site::{assert_objects_suffice_and, assert_state_suffices, site},
     saved::{SavedRelease, assert_contains, assert_reads_fields},
 };
+use crate::program::{Program, mcdns};
 
 const RELEASE: &str = "13779453";
 const SERIAL: u32 = 1_799_156_443;
@@ -17,6 +19,17 @@ const PIN_ID: &str = "aeb5ab";
 #[test]
 fn the_state_alone_gives_the_same_answers() {
     assert_state_suffices(RELEASE, SERIAL);
+}
+
+#[test]
+fn the_new_default_ttl_changes_no_address_of_the_state() {
+    let (fixture, host, _runtime) = site(RELEASE);
+    host.fail("/", Fault::Status(401));
+    let program = Program::spawn(mcdns(&["run", "--settings", "settings.yaml"]).current_dir(&fixture.directory));
+    assert_eq!(program.dig("sets.example.com A").answer, ["sets.example.com. 60 IN A 192.0.2.18"]);
+    let answers = fixture.read("answers.txt").replace(" 180 IN ", " 60 IN ");
+    let address_blocks = answers.split("\n\n").filter(|block| block.contains(" IN A ") && !block.contains(" IN SOA "));
+    address_blocks.for_each(|block| assert_answers(&program, block));
 }
 
 #[test]

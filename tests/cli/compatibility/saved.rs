@@ -11,6 +11,9 @@ use serde_json::Value;
 use super::assert_answers;
 use crate::program::{Program, Scratch, mcdns};
 
+/// The default of `sources.discovery.ttl` with which the answers and serials were recorded.
+const RELEASED_DISCOVERY_TTL: &str = "180";
+
 /// A temporary copy of a release's directory in `tests/compatibility`.
 pub(super) struct SavedRelease {
     pub(super) directory: PathBuf,
@@ -24,7 +27,11 @@ impl SavedRelease {
     }
 
     pub(super) fn start(&self) -> Program {
-        Program::spawn(mcdns(&["run", "--settings", "settings.yaml"]).current_dir(&self.directory))
+        let mut command = mcdns(&["run", "--settings", "settings.yaml"]);
+        if !self.read("settings.yaml").contains(" ttl: ") {
+            command.env("MCDNS_SOURCES_DISCOVERY_TTL", RELEASED_DISCOVERY_TTL);
+        }
+        Program::spawn(command.current_dir(&self.directory))
     }
 
     pub(super) fn read(&self, name: &str) -> String {

@@ -83,8 +83,8 @@ fn follow(form: Form) {
     mcdns.until_data(NAME, &[OHIO, TOKYO]);
 
     let mut moving = take("Move a service between clusters");
-    // A labelled Service has a TTL of 180 s, which the test does not wait for.
-    let quick = if form == Form::Label { "--over 0s --ttl 180s" } else { "--over 1s --wait" };
+    // A labelled Service has a TTL of 60 s, which the test does not wait for.
+    let quick = if form == Form::Label { "--over 0s --ttl 60s" } else { "--over 1s --wait" };
     moving.commands[1] = moving.commands[1].replace("--over 10m --wait", quick);
     for (index, expected) in [&[OHIO, TOKYO][..], &[TOKYO], &[OHIO, TOKYO]].into_iter().enumerate() {
         moving.run(&world, &mcdns, index);

@@ -356,7 +356,7 @@ fn the_ttl_of_a_labelled_service_reaches_a_host_only_server() {
             until_equal("the TTL", &Some(ttl), || server.ask(GLOBAL).ok().filter(|one| one.data == [ONE])?.ttl);
         }
     };
-    until_ttl(180);
+    until_ttl(60);
     world.api(1).patch(kinds::SERVICE, POLICY, "", &json!({"metadata": {"annotations": {"mcdns.io/ttl": "30"}}}));
     until_ttl(30);
     let policy = json!({"targetRefs": [{"kind": "Service", "name": "nginx"}], "ttl": 10});

@@ -193,9 +193,9 @@ fn a_newcomer_sees_names_and_a_failover_and_nothing_is_written() {
     assert_eq!(dns::ask(server, "other.example.com").expect("an answer").code, "SERVFAIL");
     assert!(summary.contains("not served, such as in example.org"), "{summary}");
 
-    // The installation has the same TTL, and publishes only labelled objects.
+    // The installation keeps the default TTL, and publishes only labelled objects.
     let discovery = installed_discovery(&summary);
-    assert_eq!(discovery["ttl"], 30);
+    assert_eq!(discovery.get("ttl"), None);
     assert_eq!(discovery["selector"], json!({"matchLabels": {"mcdns.io/publish": "true"}}));
 
     // Each printed command works.

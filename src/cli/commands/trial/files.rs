@@ -19,7 +19,7 @@ use mcdns_sources::inputs::DirectorySource;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::{DOMAIN, TTL};
+use super::DOMAIN;
 use crate::settings::Settings;
 
 /// The files, which are removed on drop.
@@ -52,7 +52,7 @@ impl Files {
         let sources: Vec<_> = sources.map(|source| source.as_str()).collect();
         let settings = json!({
             "version": 1,
-            "sources": {"discovery": {"domain": DOMAIN, "from": sources, "ttl": TTL}},
+            "sources": {"discovery": {"domain": DOMAIN, "from": sources}},
             // The load balancers of clusters on a laptop have loopback addresses.
             "allowLoopbackTargets": true,
             // Clusters often have hosts in several zones.

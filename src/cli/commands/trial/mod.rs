@@ -31,8 +31,6 @@ use crate::{
 
 /// The name of the Domain, which is a label of each Service's name.
 const DOMAIN: &str = "galactic";
-/// The TTL of all names, in seconds.
-const TTL: u32 = 30;
 /// How often the number of objects that have been read is shown.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 

@@ -13,7 +13,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{DnsServer, State};
 
-use super::{Clusters, DOMAIN, TTL, zones};
+use super::{Clusters, DOMAIN, zones};
 use crate::{
     commands::daemon::initial_findings,
     output::{Output, Paint, plural, quote},
@@ -134,9 +134,7 @@ impl Started<'_> {
             ),
             format!("    --create-namespace --set image.repository=IMAGE,hostMember.name={host} \\"),
             format!("    --set domain.name={DOMAIN},domain.zone={zone} \\"),
-            format!(
-                "    --set 'settings.sources.discovery.from={{{sources}}},settings.sources.discovery.ttl={TTL}' \\"
-            ),
+            format!("    --set 'settings.sources.discovery.from={{{sources}}}' \\"),
             format!("    --set-string 'settings.sources.discovery.selector.matchLabels.{label}=true'"),
         ];
         for (name, context) in self.clusters.contexts.members.iter().filter(|(name, _)| name != host) {

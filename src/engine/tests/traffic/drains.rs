@@ -36,7 +36,7 @@ impl Federation {
         self.engine.inspect().report_drain(name, self.now).expect("a drain").status.expect("it has started")
     }
 
-    fn ttl(&self) -> String {
+    pub(super) fn ttl(&self) -> String {
         let line = self.served().into_iter().find(|line| line.starts_with(&level(""))).expect("the global name");
         line.split(' ').nth(1).expect("a TTL").to_owned()
     }

@@ -85,8 +85,7 @@ impl Federation {
     }
 
     fn reasons(&self) -> Vec<Reason> {
-        let problems = self.engine.inspect().problems();
-        problems.iter().map(|one| one.reason).filter(|reason| *reason != Reason::TtlDefeatsCheck).collect()
+        self.engine.inspect().problems().iter().map(|problem| problem.reason).collect()
     }
 
     fn resume(&mut self, text: &str) {
@@ -136,9 +135,8 @@ fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
     let id = federation.pins()[0].pin.id.clone();
     let text = format!("failed over at 1970-01-01T00:00:00Z, and pin {id} keeps it on b");
     let problems = federation.engine.inspect().problems();
-    let problems: Vec<_> = problems.iter().filter(|one| one.reason != Reason::TtlDefeatsCheck).collect();
     assert!(
-        matches!(problems[..], [one] if one.reason == Reason::FailbackWaiting && one.message.ends_with(&text)),
+        matches!(&problems[..], [one] if one.reason == Reason::FailbackWaiting && one.message.ends_with(&text)),
         "{problems:?}"
     );
     let name = level("").parse().expect("a name");

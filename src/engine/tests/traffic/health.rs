@@ -28,7 +28,24 @@ fn a_failing_address_leaves_all_levels_and_returns() {
     assert_eq!(federation.status(RecordKind::Service)[3], "c eu/eu1: 10.0.0.3", "status.dns keeps its meaning");
     assert!(federation.endpoints(RecordKind::Service).iter().all(|line| !line.contains("10.0.0.3")));
     federation.fail(&[]);
-    assert_eq!((federation.content(""), federation.findings()), ("A 1 2 3".into(), vec!["wrong-object".to_owned()]));
+    assert_eq!((federation.content(""), federation.findings()), ("A 1 2 3".into(), vec![]));
+}
+
+#[test]
+fn a_check_lowers_the_default_ttl_of_a_record_object() {
+    let mut federation = with_policy(THREE, policy());
+    assert_eq!(federation.ttl(), "180");
+    federation.load(vec![file_policy(checked())]);
+    assert_eq!(federation.ttl(), "60");
+    federation.load(vec![file_policy(policy())]);
+    assert_eq!(federation.ttl(), "180");
+}
+
+#[test]
+fn a_check_keeps_a_written_ttl_and_warns_of_a_high_one() {
+    let mut federation = with_policy(THREE, checked());
+    federation.load(vec![service_record("test", "nginx", ServiceRecordFact { ttl: 180, ..Default::default() })]);
+    assert_eq!(federation.ttl(), "180");
     assert!(federation.report().contains("for up to 180 s after it fails its health check"));
 }
 

@@ -89,7 +89,7 @@ spec:
                 maxItems: 4000
                 type: array
               recordTTL:
-                description: TTL in seconds; 0 means 180.
+                description: TTL in seconds; 0 means 180, or 60 with a health check.
                 format: int64
                 maximum: 2147483647
                 minimum: 0
