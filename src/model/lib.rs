@@ -43,4 +43,4 @@ pub use objects::{
     LabelSelector, LoadBalancerItem, Locality, MemberFacts, NamespaceRule, NodeFact, PlacementFact, ProbeFailure,
     RESTORE_LABEL, Readiness, Restored, Routing, ServiceRecordFact, Unreadable, level_label,
 };
-pub use resource::{InventoryReport, Object, Observation, Resource};
+pub use resource::{InventoryReport, Object, Observation, Resource, UNCOUNTED_BACKEND};

@@ -87,7 +87,7 @@ pub type Networks = Arc<[(IpNet, Option<Box<str>>)]>;
 pub struct Backend {
     /// Its load balancers; `None` if only its endpoints exist.
     pub addresses: Option<Vec<LoadBalancerItem>>,
-    /// The endpoints of a Service.
+    /// The endpoints of a Service, if they are known.
     pub endpoints: Option<EndpointCount>,
     /// The Services behind the hosts of an Ingress, as in [`Resource::IngressBackends`].
     pub rules: BTreeMap<String, Vec<Arc<str>>>,

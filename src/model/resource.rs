@@ -66,7 +66,7 @@ pub enum Resource {
     /// For [`ResourceKind::ServicePools`] and [`ResourceKind::IngressPools`].
     Pools(Vec<ReportedPool>),
     /// For [`ResourceKind::IngressBackends`]: names of Services by the host of their rule, in lower case. Rules
-    /// without a host and the default backend have the empty host.
+    /// without a host and the default backend have the empty host. A list may include [`UNCOUNTED_BACKEND`].
     IngressBackends(BTreeMap<String, Vec<Arc<str>>>),
     /// For [`ResourceKind::NodeNetworks`].
     NodeNetworks(Vec<IpNet>),
@@ -101,6 +101,10 @@ pub enum Resource {
     /// Stored contents that a later release wrote. They have no effect, and are stored again unchanged.
     Unknown(Vec<crate::ForeignRrset>),
 }
+
+/// In [`Resource::IngressBackends`], stands for a backend that needs no ready endpoint, such as a storage bucket. No
+/// Service has this name.
+pub const UNCOUNTED_BACKEND: &str = "";
 
 /// An object as last seen.
 #[derive(Debug, Clone, PartialEq, Eq)]

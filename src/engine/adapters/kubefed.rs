@@ -6,24 +6,24 @@
 //! | Objects | Result |
 //! |---|---|
 //! | ServiceDNSRecord, IngressDNSRecord | [`NameClaim`] |
-//! | Service with its EndpointSlices or Endpoints; Ingress | [`Export`] |
+//! | Service with its EndpointSlices or Endpoints; Ingress with those of its backends | [`Export`] |
 //! | FederatedService, FederatedIngress | [`Placement`] |
 //!
 //! KubeFed relates these objects by namespace and name, and the model stores them together. One lookup therefore gives
 //! an export, which is derived on demand and takes no memory.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordKind, Resource, ResourceKind, Scope,
-    collections::{CollectBTree as _, SortedMap, SortedSet},
+    collections::{SortedMap, SortedSet},
     discovery::SourceKind,
     export::Export,
     report::Backend,
     steering::Terms,
 };
 
-use super::{ClaimRules, NameClaim, NameTemplate, Names, Placement};
+use super::{ClaimRules, NameClaim, NameTemplate, Names, Placement, ingress_backends::IngressBackends};
 use crate::store::{IngressFacts, Model, ServiceFacts, ServiceShard};
 
 const RULES: ClaimRules = ClaimRules {
@@ -142,45 +142,26 @@ impl<'a> Objects<'a> {
             }
             Members::Ingresses(ingresses) => (load_balancers(ingresses.get(cluster)?)?, None),
         };
-        let spec = self.record.map(|record| &record.resource);
-        let allows_unready = matches!(spec, Some(Resource::ServiceRecord(spec)) if spec.allow_without_endpoints);
+        let (endpoints, allows_unready) = match self.record.map(|record| &record.resource) {
+            Some(Resource::ServiceRecord(spec)) => (Some(endpoints.unwrap_or_default()), spec.allow_without_endpoints),
+            _ => self.ingress_backends(model, cluster).map_or((endpoints, false), |backends| backends.readiness()),
+        };
         Some(Export { endpoints, allows_unready, ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..]) })
     }
 
-    /// Counts the ready endpoints behind each host name of an IngressDNSRecord, and adds their Services to `services`.
-    pub(super) fn ready_by_host(
-        self,
-        model: &Model,
-        cluster: &ClusterName,
-        services: &mut BTreeSet<NamespacedName>,
-    ) -> Vec<(String, usize)> {
-        let Some(Resource::IngressRecord(spec)) = self.record.map(|record| &record.resource) else { return Vec::new() };
+    /// Returns what is behind the host names of an IngressDNSRecord in a member, if its Ingress there has backends.
+    pub(super) fn ingress_backends<'m>(self, model: &'m Model, cluster: &'m ClusterName) -> Option<IngressBackends<'m>>
+    where
+        'a: 'm,
+    {
+        let Resource::IngressRecord(spec) = &self.record?.resource else { return None };
         let own = model.resource(ResourceKind::IngressBackends, &Scope::Member(cluster.clone()), self.name);
         let rules = match (self.backends.get(cluster), own) {
             (Some(backend), _) => &backend.rules,
             (None, Some((_, Resource::IngressBackends(rules)))) => rules,
-            _ => return Vec::new(),
+            _ => return None,
         };
-        let endpoints = |service: &NamespacedName| {
-            let facts = model.services.get(service)?;
-            if model.reported.replaces(cluster, ResourceKind::Service) {
-                facts.backends.get(cluster)?.endpoints
-            } else {
-                facts.shards.get(cluster).map(ServiceShard::count_endpoints)
-            }
-        };
-        let count = |host: &String| {
-            let host = host.trim_end_matches('.').to_ascii_lowercase();
-            let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
-            let matched = [&*host, &*wildcard, ""].into_iter().find_map(|rule| rules.get(rule));
-            // Any backend may serve a host that no rule matches.
-            let names = matched.map_or_else(|| rules.values().collect(), |one| vec![one]).into_iter().flatten();
-            let behind: BTreeSet<_> = names.map(|name| NamespacedName::new(&self.name.namespace, name)).collect_btree();
-            let ready = behind.iter().filter_map(endpoints).map(|count| count.ready).reduce(usize::saturating_add);
-            services.extend(behind);
-            Some((host, ready?))
-        };
-        spec.hosts.iter().filter_map(count).collect()
+        Some(IngressBackends { model, cluster, namespace: &self.name.namespace, hosts: &spec.hosts, rules })
     }
 
     /// The kinds that an export is derived from. The first kind supplies the addresses.

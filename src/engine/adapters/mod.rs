@@ -24,6 +24,7 @@ mod claim;
 mod flomesh;
 mod gateway;
 mod index;
+mod ingress_backends;
 mod istio;
 mod karmada;
 mod kubefed;

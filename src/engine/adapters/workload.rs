@@ -256,19 +256,24 @@ impl<'a> Workload<'a> {
         stored.chain(derived).any(|export| export.allows_unready && export.endpoints.is_some())
     }
 
-    /// Counts the workload's ready endpoints in a cluster. Other Services whose endpoints count are added to
-    /// `services`.
-    pub(crate) fn ready_endpoints(
-        self,
-        cluster: &ClusterName,
-        services: &mut BTreeSet<NamespacedName>,
-    ) -> ReadyEndpoints {
+    /// Returns the Services whose endpoints count for an IngressDNSRecord.
+    pub(crate) fn backend_services(self) -> BTreeSet<NamespacedName> {
+        let Some(objects) = self.objects().filter(|objects| objects.kind() == RecordKind::Ingress) else {
+            return BTreeSet::new();
+        };
+        let backends =
+            objects.clusters().into_iter().filter_map(|cluster| objects.ingress_backends(*self.model, cluster));
+        backends.flat_map(|backends| backends.services()).collect_btree()
+    }
+
+    /// Counts the workload's ready endpoints in a cluster.
+    pub(crate) fn ready_endpoints(self, cluster: &ClusterName) -> ReadyEndpoints {
         let count = |ready: usize| u32::try_from(ready).unwrap_or(u32::MAX);
         let (endpoints, by_host) = match self.adapter {
-            Adapter::KubeFed(objects) => (
-                objects.export(*self.model, cluster).and_then(|export| export.endpoints),
-                objects.ready_by_host(*self.model, cluster, services),
-            ),
+            Adapter::KubeFed(objects) => match objects.ingress_backends(*self.model, cluster) {
+                Some(backends) => (None, backends.ready_by_host()),
+                None => (objects.export(*self.model, cluster).and_then(|export| export.endpoints), Vec::new()),
+            },
             Adapter::Discovery(_, discovered) => (
                 self.model.export_of(self.effective(discovered), cluster).and_then(|found| found.export.endpoints),
                 Vec::new(),

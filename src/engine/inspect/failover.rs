@@ -159,17 +159,15 @@ fn follows_endpoints(export: &BorrowedExport<'_>) -> bool {
 /// Says why an export without a known ready endpoint counts as ready. Returns `None` for any other export, and
 /// for a redirect.
 fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<String> {
+    if workload.record_id()?.requester == Requester::Object(RecordKind::Ingress) {
+        return why_ingress_record_is_kept(workload, export);
+    }
     if follows_endpoints(export) {
         return None;
     }
     let why = match (export.source, export.allows_unready, export.forwarding.as_ref()) {
         (SourceKind::KubeFed, true, _) => "allowServiceWithoutEndpoints is set",
-        (SourceKind::KubeFed, false, _) => {
-            let mut services = BTreeSet::new();
-            let fewest = workload.ready_endpoints(&export.cluster, &mut services).by_host.into_values().min();
-            (!services.is_empty() && fewest.unwrap_or(0) == 0)
-                .then_some("an IngressDNSRecord needs no ready backend")?
-        }
+        (SourceKind::KubeFed, false, _) => return None,
         (source, true, _) if workload.record_id()?.routed_host().is_some() => {
             let example = source.route().map_or("a resource, a target group", |route| route.opaque_backend);
             return Some(format!(
@@ -192,4 +190,20 @@ fn why_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<Strin
         _ => "the Service selects no Pods",
     };
     Some(why.to_owned())
+}
+
+/// Like [`why_kept`], for an IngressDNSRecord. It also keeps a cluster for a host name whose own backends are down.
+fn why_ingress_record_is_kept(workload: Workload<'_>, export: &BorrowedExport<'_>) -> Option<String> {
+    match export.endpoints {
+        Some(count) if count.ready > 0 => {
+            let by_host = workload.ready_endpoints(&export.cluster).by_host;
+            let (host, _) = by_host.into_iter().find(|(_, ready)| *ready == 0)?;
+            Some(format!("{host} shares the record with a host name that has a ready backend"))
+        }
+        _ if export.allows_unready => Some(format!("a backend is not a Service, or {UNREADY_ANNOTATION} is set")),
+        None if !workload.backend_services().is_empty() => {
+            Some("a backend Service does not match memberSelector, or has no EndpointSlice".to_owned())
+        }
+        _ => None,
+    }
 }

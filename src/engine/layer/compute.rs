@@ -136,9 +136,10 @@ impl ComputedRecord {
 
     /// Whether the record matches anything in a member, healthy or not, or has an external target. A Service without
     /// endpoints does not count: when it gets the label that mcdns selects by, its EndpointSlices get that label only
-    /// later.
+    /// later. An Ingress always counts.
     pub(super) fn has_backends(&self) -> bool {
-        let is_empty = |one: &ClusterResult| one.is_absent() || one.pool.unready_endpoints() == Some(0);
+        let is_empty =
+            |one: &ClusterResult| one.is_absent() || self.has_levels && one.pool.unready_endpoints() == Some(0);
         self.traffic.clusters.iter().any(|one| !is_empty(one))
             || self.traffic.general.pools.iter().any(|pool| !pool.targets.is_empty() && !pool.backends.are_idle())
     }

@@ -361,7 +361,9 @@ impl Layer {
         }
         let unresolved = context.unresolved_names(key, &computed, &self.known_targets);
         let served = (self.scope.view.is_some() || step.views.is_empty()).then_some(&self.snapshot);
-        let traffic = context.record_traffic(key, &computed, served, &mut self.siblings.answers).map(Box::new);
+        let backends = workload.backend_services();
+        let traffic =
+            context.record_traffic(key, backends, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = RecordUsage::of(&computed, context.unserved_locations(&computed));
         let named_target = context.named_target(key, workload, &claim, &computed).map(Box::new);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    RecordId,
+    NamespacedName, RecordId,
     collections::SortedMap,
     shared::Recent,
     steering::ClusterTarget,
@@ -112,12 +112,13 @@ impl Context<'_> {
         steered.collect()
     }
 
-    /// Returns the traffic state to keep for a record with a policy or a drain. A record that is refused, for example
-    /// for a missing Domain, probes nothing and blocks no drain. `served` is the snapshot, unless it is that of all
-    /// views together, which no client gets.
+    /// Returns the traffic state to keep for a record with a policy, a drain or backend Services. A record that is
+    /// refused, for example for a missing Domain, probes nothing and blocks no drain. `served` is the snapshot, unless it
+    /// is that of all views together, which no client gets.
     pub(super) fn record_traffic(
         &self,
         key: &RecordId,
+        backends: BTreeSet<NamespacedName>,
         computed: &ComputedRecord,
         served: Option<&Snapshot>,
         recent: &mut RecentAnswers,
@@ -125,7 +126,7 @@ impl Context<'_> {
         let is_active = computed.in_force() && !computed.claims.is_empty() && computed.presence != Presence::Elsewhere;
         let evaluation = &computed.traffic;
         if !is_active || !evaluation.is_steered {
-            return None;
+            return RecordTraffic::unsteered(backends);
         }
         // If several records serve one host name together, only the policy of one, the lead, applies. So only the lead
         // knows where a drain can move the traffic.
@@ -141,7 +142,7 @@ impl Context<'_> {
             )
         });
         let steered = served.map(|snapshot| self.steered_names(computed, snapshot, recent));
-        Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect()))
+        Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect(), backends))
     }
 }
 

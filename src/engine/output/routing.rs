@@ -349,7 +349,7 @@ impl ServedView<'_> {
 
     /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can appear.
     fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Evaluation, SortedMap<OwnerName, Coverage>)> {
-        self.layer.records().get(record)?.traffic.as_ref()?;
+        self.layer.records().get(record)?.traffic.as_ref().filter(|traffic| traffic.is_steered)?;
         let computed = self.layer.context().compute(record, false)?;
         let coverages = self.layer.context().coverage(&computed);
         Some((computed.traffic.into_inner(), coverages))

@@ -32,6 +32,15 @@ impl ServiceShard {
         let (ready, total) = families[0].max(families[1]);
         EndpointCount { ready, total }
     }
+
+    /// Counts the endpoints, unless the Service has neither a list of them nor a load balancer. Kubernetes keeps an empty
+    /// list for a Service without Pods, so such a Service may work in another way, as with the type `ExternalName`.
+    pub(crate) fn known_endpoints(&self) -> Option<EndpointCount> {
+        let service = self.service.as_ref().map(|service| &service.resource);
+        let has_load_balancer = matches!(service, Some(Resource::LoadBalancer(items)) if !items.is_empty());
+        let has_list = !self.slices.is_empty() || self.endpoints.is_some();
+        (has_list || has_load_balancer).then(|| self.count_endpoints())
+    }
 }
 
 impl Model {
@@ -58,7 +67,7 @@ impl Model {
             ResourceKind::Service => {
                 let shard = self.services.get(&name)?.shards.get(cluster)?;
                 backend.addresses = shard.service.as_ref().and_then(addresses);
-                backend.endpoints = Some(shard.count_endpoints());
+                backend.endpoints = shard.known_endpoints();
             }
             ResourceKind::Ingress => {
                 backend.addresses = addresses(self.ingresses.get(&name)?.shards.get(cluster)?);

@@ -3,10 +3,10 @@
 //! While a drain is under way, the answers are divided into *stages*: at 30 %, one stage has the 30 % of answers
 //! without the drained cluster, and another has the rest.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_model::{
-    ClusterName, NamespacedName, Timestamp,
+    ClusterName, Timestamp,
     collections::SortedMap,
     export::ClientPolicy,
     traffic::{BestCluster, ClientRule, Decider, Decision, HealthView, Policy, Pool, ReadyEndpoints, Weights},
@@ -38,8 +38,6 @@ pub(crate) struct AudienceResult {
     pub(crate) pools: Vec<Pool>,
     /// Filled in only if weights follow ready endpoints.
     pub(crate) ready: SortedMap<ClusterName, ReadyEndpoints>,
-    /// The Services whose endpoints are counted for an ingress record.
-    pub(super) backends: BTreeSet<NamespacedName>,
     pub(super) best_cluster: BestCluster,
     /// False while a member that has never been read may have a further pool.
     pub(crate) has_all_pools: bool,
@@ -96,7 +94,6 @@ impl Evaluator<'_> {
             policy: candidates.policy,
             pools: candidates.pools,
             ready: candidates.ready,
-            backends: candidates.backends,
             best_cluster: candidates.best_cluster,
             has_all_pools: candidates.has_all_pools,
             is_partial: candidates.is_partial,

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, net::IpAddr, num::NonZeroU32, sync::Arc};
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, NamespacedName, RecordId, Resource, ServiceRecordFact, Timestamp,
+    ClusterName, LoadBalancerItem, RecordId, Resource, ServiceRecordFact, Timestamp,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::SourceKind,
     export::{EndpointCount, Export},
@@ -47,8 +47,6 @@ pub(super) struct Candidates {
     pub(super) policy: Arc<Policy>,
     /// Filled in only if weights follow ready endpoints.
     pub(super) ready: SortedMap<ClusterName, ReadyEndpoints>,
-    /// The Services whose endpoints are counted for an ingress record.
-    pub(super) backends: BTreeSet<NamespacedName>,
     pub(super) best_cluster: BestCluster,
     /// False while a member that has never been read may have a further pool.
     pub(super) has_all_pools: bool,
@@ -257,7 +255,7 @@ impl<'a> Evaluator<'a> {
         if policy.weights == Some(Weights::ReadyEndpoints) {
             let ready = match self.reported_pools(rules.key).iter().find(|pool| pool.cluster == *name) {
                 Some(reported) if !state.observed => reported.ready_endpoints.clone(),
-                _ => workload.ready_endpoints(name, &mut all.backends),
+                _ => workload.ready_endpoints(name),
             };
             all.ready.insert(name.clone(), ready);
         }
@@ -398,7 +396,7 @@ fn export_from_status<'a>(
     let ready = pool.and_then(|pool| usize::try_from(pool.ready_endpoints.total?).ok());
     Some(Export {
         endpoints: ready.map(|ready| EndpointCount { ready, total: ready }),
-        allows_unready: service_record(workload).is_none_or(|spec| spec.allow_without_endpoints),
+        allows_unready: service_record(workload).is_some_and(|spec| spec.allow_without_endpoints),
         ..Export::new(SourceKind::KubeFed, cluster.clone(), items)
     })
 }

@@ -28,8 +28,10 @@ use super::{
 const DAMPING_PERCENT: u128 = 10;
 
 /// The part of a record's state that traffic management adds.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct RecordTraffic {
+    /// Whether a policy, a pin, a drain or the weights of a source apply. If not, only `backends` is filled in.
+    pub(crate) is_steered: bool,
     pub(crate) steered: SortedMap<OwnerName, NameAnswers>,
     /// Sockets that must not be probed, with the reason.
     pub(crate) refused: Vec<(SocketAddr, &'static str)>,
@@ -40,6 +42,7 @@ pub(crate) struct RecordTraffic {
     tracked: Option<Box<TrackedHealth>>,
     probes: Vec<Probe>,
     effects: Vec<(Arc<str>, RecordEffect)>,
+    /// The Services whose endpoints count for an IngressDNSRecord.
     pub(crate) backends: BTreeSet<NamespacedName>,
     deadline: Option<Timestamp>,
 }
@@ -103,6 +106,13 @@ pub(crate) enum RecordHealthState {
     FailedOver,
     TargetsFailing,
     Healthy,
+}
+
+impl RecordTraffic {
+    /// Returns the state of a record that is not steered; `None` if it depends on no Service either.
+    pub(crate) fn unsteered(backends: BTreeSet<NamespacedName>) -> Option<Self> {
+        (!backends.is_empty()).then(|| Self { backends, ..Self::default() })
+    }
 }
 
 impl TrackedHealth {
@@ -259,6 +269,7 @@ impl Evaluator<'_> {
         evaluation: &Evaluation,
         steered: SortedMap<OwnerName, NameAnswers>,
         effects: Vec<(Arc<str>, RecordEffect)>,
+        backends: BTreeSet<NamespacedName>,
     ) -> RecordTraffic {
         let general = &evaluation.general;
         let mut probes = Vec::new();
@@ -286,6 +297,7 @@ impl Evaluator<'_> {
             damped: damped.unwrap_or(&general.ready).clone(),
         };
         RecordTraffic {
+            is_steered: true,
             steered,
             proximity_regions: general.proximity_regions(),
             refused,
@@ -293,7 +305,7 @@ impl Evaluator<'_> {
             tracked: (evaluation.source.is_some() || evaluation.failback.is_some()).then(|| Box::new(tracked)),
             probes,
             effects,
-            backends: general.backends.clone(),
+            backends,
             deadline: evaluation.deadline(),
         }
     }

@@ -63,7 +63,9 @@ pub(super) fn derive_objects(text: &str, record: &ObjectKey) -> Vec<StatusObject
         if record.kind == ResourceKind::IngressRecord {
             facts.push((key(ResourceKind::Ingress, &record.name), Resource::LoadBalancer(items)));
             let mut backends = BTreeMap::new();
-            for (host, ready) in ready_endpoints.by_host {
+            // The total stands for the host names that have no count of their own.
+            let of_other_hosts = ready_endpoints.total.map(|ready| (String::new(), ready));
+            for (host, ready) in ready_endpoints.by_host.into_iter().chain(of_other_hosts) {
                 // Invents a backend Service for each host name. The slash prevents a collision with a real Service.
                 let service: Arc<str> = format!("{}/{host}", record.name).into();
                 facts.push(endpoints(service.clone(), ready));

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use ipnet::IpNet;
-use mcdns_model::{ObjectKey, Resource, ResourceKind, collections::CollectBTree as _};
+use mcdns_model::{ObjectKey, Resource, ResourceKind, UNCOUNTED_BACKEND};
 use serde::Deserialize;
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
     field::{FieldError, Node},
     ingress,
     traffic::status,
+    wire::Annotations,
 };
 
 /// The result of parsing an auxiliary object; `None` if it has no content.
@@ -61,9 +62,25 @@ impl Auxiliary {
 
 /// Parses the Services behind each host of an Ingress.
 fn ingress_backends(body: Node<'_>) -> ParsedAuxiliary {
-    let hosts =
-        ingress::backends(body, &mut Vec::new())?.into_iter().filter(|(_, backends)| !backends.services.is_empty());
-    let hosts: BTreeMap<_, _> = hosts.map(|(host, backends)| (host, Vec::from_iter(backends.services))).collect_btree();
+    #[derive(Deserialize)]
+    struct Ingress {
+        metadata: Option<Metadata>,
+    }
+    #[derive(Deserialize)]
+    struct Metadata {
+        annotations: Option<Annotations>,
+    }
+    let Ingress { metadata } = body.read("")?;
+    let annotations = metadata.and_then(|metadata| metadata.annotations).unwrap_or_default();
+    let mut hosts = BTreeMap::new();
+    for (host, mut backends) in ingress::backends(body, &mut Vec::new())? {
+        if backends.allows_unready || annotations.allows_unready {
+            backends.services.insert(UNCOUNTED_BACKEND.into());
+        }
+        if !backends.services.is_empty() {
+            hosts.insert(host, Vec::from_iter(backends.services));
+        }
+    }
     Ok((!hosts.is_empty()).then_some(Resource::IngressBackends(hosts)))
 }
 

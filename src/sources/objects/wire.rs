@@ -143,7 +143,7 @@ pub(super) struct Annotations {
     /// `mcdns.io/hostname`.
     pub(super) hostname: Option<String>,
     /// `mcdns.io/allow-without-endpoints`.
-    allows_unready: bool,
+    pub(super) allows_unready: bool,
     /// `mcdns.io/publish: "true"`, which must be a label.
     pub(super) asks_to_publish: bool,
     /// `mcdns.io/view`.

@@ -7,6 +7,7 @@ mod failback;
 mod families;
 mod health;
 mod holds;
+mod ingress_backends;
 mod member_checks;
 mod policies;
 mod problems;

@@ -363,9 +363,22 @@ fn ingress_backends_are_parsed(#[case] version: &str, #[case] default: &str, #[c
          spec: {{{default}: {rest}, rules: [{{host: A.example, http: {{paths: [{{backend: {web}}}, \
          {{backend: {api}}}, {{backend: {web}}}, {{backend: {{resource: {{name: bucket}}}}}}]}}}}]}}\n"
     );
-    let hosts = [(String::new(), vec!["rest".into()]), ("a.example".to_owned(), vec!["api".into(), "web".into()])];
+    let of_rule = vec![mcdns_model::UNCOUNTED_BACKEND.into(), "api".into(), "web".into()];
+    let hosts = [(String::new(), vec!["rest".into()]), ("a.example".to_owned(), of_rule)];
     assert_eq!(resources(&member(&text)), [Resource::IngressBackends(hosts.into())]);
     assert_eq!(finding_texts(&member(&format!("{text}---\n{text}"))).len(), 1, "a duplicate is reported once");
+}
+
+#[rstest]
+#[case("true", &[mcdns_model::UNCOUNTED_BACKEND, "web"])]
+#[case("false", &["web"])]
+fn an_annotated_ingress_needs_no_ready_backend(#[case] value: &str, #[case] expected: &[&str]) {
+    let text = format!(
+        "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {{name: web, labels: {{kubefed.io/managed: 'true'}}, \
+         annotations: {{mcdns.io/allow-without-endpoints: '{value}'}}}}\nspec: {{defaultBackend: {{service: {{name: web}}}}}}\n"
+    );
+    let hosts = [(String::new(), expected.iter().map(|&name| name.into()).collect())];
+    assert_eq!(resources(&member(&text)), [Resource::IngressBackends(hosts.into())]);
 }
 
 #[test]
