@@ -122,7 +122,7 @@ pub struct ReadinessSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_endpoints: Option<i64>,
     /// If no endpoint is ready, `Keep` still answers with addresses and `Deny` does not. The default is `Keep`, but
-    /// `Deny` for a ServiceDNSRecord.
+    /// `Deny` for a ServiceDNSRecord whose zone has no publisher other than etcd.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub when_none: Option<String>,
 }

@@ -90,6 +90,13 @@ impl Settings {
         entries().flat_map(|entry| &entry.zones).filter(is_provider_zone).cloned().collect_btree()
     }
 
+    /// The zones of all publishers except etcd, for which CoreDNS gives denials a short TTL. A dry run counts, so that
+    /// its plan is what the publisher would write.
+    pub(super) fn long_denial_zones(&self) -> BTreeSet<OwnerName> {
+        let entries = self.publish.value.to.iter().filter(|entry| entry.provider.kind != Provider::Etcd);
+        entries.flat_map(|entry| &entry.zones).cloned().collect_btree()
+    }
+
     /// The zones that only Route 53 publishes. It locates clients itself, for client rules and proximity.
     pub(super) fn geolocated_zones(&self) -> BTreeSet<OwnerName> {
         let entries = &self.publish.value.to;

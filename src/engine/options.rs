@@ -40,6 +40,9 @@ pub struct Setup {
     pub signed_zones: BTreeSet<OwnerName>,
     /// The zones whose clients query a provider, so that their default name server needs no address.
     pub provider_zones: BTreeSet<OwnerName>,
+    /// The zones that go to a provider whose negative TTL mcdns does not control. There, a ServiceDNSRecord keeps its
+    /// names without a ready endpoint.
+    pub long_denial_zones: BTreeSet<OwnerName>,
     /// The zones whose provider locates clients itself, so that mcdns may need no geolocation database.
     pub geolocated_zones: BTreeSet<OwnerName>,
     /// The zones that go to Route 53, each with the view that its publisher reads. There, the clients of each location
@@ -159,6 +162,7 @@ impl Default for Setup {
             member_selector: LabelSelector::default(),
             signed_zones: BTreeSet::new(),
             provider_zones: BTreeSet::new(),
+            long_denial_zones: BTreeSet::new(),
             geolocated_zones: BTreeSet::new(),
             route53_zones: Vec::new(),
             dynamic_records: BTreeMap::new(),

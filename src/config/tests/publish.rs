@@ -126,3 +126,16 @@ publish: {manager: m, to: [{name: aws, zones: [a.test], route53: {}}]}";
     assert_eq!(command.member_selector.requirements[0].key.clone(), "team");
     assert_eq!(format!("{command:?}"), format!("{server:?}"));
 }
+
+#[test]
+fn denials_are_long_at_every_publisher_but_etcd() {
+    let text = "version: 1
+publish:
+  manager: m
+  to:
+    - {name: aws, zones: [a.test], delegate: [sub.a.test], route53: {}}
+    - {name: hook, zones: [b.test], dryRun: true, webhook: {url: 'http://127.0.0.1:8888'}}
+    - {name: core, zones: [c.test], etcd: {endpoints: ['http://127.0.0.1:2379']}}";
+    let zones = accepted(text).engine_setup(Options::default()).long_denial_zones;
+    assert_eq!(zones.iter().map(ToString::to_string).collect::<Vec<_>>(), ["a.test", "b.test"]);
+}

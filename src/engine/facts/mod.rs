@@ -51,6 +51,8 @@ pub struct Facts {
     options: Options,
     /// The zones whose clients query a provider instead of mcdns.
     provider_zones: BTreeSet<OwnerName>,
+    /// [`Setup::long_denial_zones`].
+    long_denial_zones: BTreeSet<OwnerName>,
     /// The zones whose provider locates clients itself.
     geolocated_zones: BTreeSet<OwnerName>,
     /// The zones that go to Route 53, each with the view that its publisher reads.
@@ -77,6 +79,7 @@ impl Facts {
         Self {
             options: setup.options.clone(),
             provider_zones: setup.provider_zones.clone(),
+            long_denial_zones: setup.long_denial_zones.clone(),
             geolocated_zones: setup.geolocated_zones.clone(),
             route53_zones: setup.route53_zones.clone(),
             member_selector: setup.member_selector.clone(),
@@ -112,6 +115,7 @@ impl Facts {
         };
         let setup = Setup {
             options: self.options.clone(),
+            long_denial_zones: self.long_denial_zones.clone(),
             route53_zones: self.route53_zones.clone(),
             discovery_ttl: self.discovery_ttl,
             ..Setup::default()
@@ -131,6 +135,13 @@ impl Facts {
     pub(crate) fn is_at_route53(&self, apex: &OwnerName, view: Option<&mcdns_model::view::View>) -> bool {
         let mut views = self.route53_zones.iter().filter(|(zone, _)| zone == apex).map(|(_, view)| view.as_deref());
         views.any(|read| view.is_none_or(|view| read == Some(&*view.name)))
+    }
+
+    /// Whether the zone of a Domain is one of [`Setup::long_denial_zones`]. While a change of its zone is held, both count.
+    pub(crate) fn has_long_denials(&self, domain: &str) -> bool {
+        let current = self.model.domain_version(&NamespacedName::new(&self.options.system_namespace, domain));
+        let held = self.model.held_domains.iter().filter(|version| *version.domain == *domain);
+        current.iter().chain(held).any(|version| self.long_denial_zones.contains(&version.zone))
     }
 
     pub(crate) fn is_geolocated_zone(&self, apex: &OwnerName) -> bool {

@@ -157,10 +157,10 @@ impl<'a> Evaluator<'a> {
         let minimum = min_endpoints(&rules.policy);
         let backends = counted.map_or(Backends::Enough, |count| Backends::of(count.ready, count.total, minimum));
         if let Some(EndpointCount { ready: 0, total }) = counted {
+            let when_none = rules.policy.readiness.when_none.unwrap_or_else(|| self.default_when_none(workload));
             // A member that was never read may have a better load balancer.
-            let keeps_idle = !export.is_direct()
-                && when_none(workload, &rules.policy) == WhenNone::Keep
-                && !self.facts.may_lack_targets(rules.key);
+            let keeps_idle =
+                !export.is_direct() && when_none == WhenNone::Keep && !self.facts.may_lack_targets(rules.key);
             return if keeps_idle {
                 Ok((resolved, backends))
             } else {
@@ -336,7 +336,17 @@ impl<'a> Evaluator<'a> {
     /// Returns `readiness.whenNone` of a record, or its default.
     pub(crate) fn when_none(&self, workload: Workload<'_>) -> WhenNone {
         let governing = workload.record_id().and_then(|key| self.governing(&key));
-        governing.map_or_else(|| when_none(workload, &Policy::default()), |one| when_none(workload, one.policy))
+        let written = governing.and_then(|governing| governing.policy.readiness.when_none);
+        written.unwrap_or_else(|| self.default_when_none(workload))
+    }
+
+    /// A ServiceDNSRecord denies its names, as `allowServiceWithoutEndpoints: false` promises in KubeFed, unless resolvers
+    /// would cache the denial for long after the Pods have returned.
+    fn default_when_none(&self, workload: Workload<'_>) -> WhenNone {
+        match service_record(workload) {
+            Some(spec) if !self.facts.has_long_denials(&spec.domain_ref) => WhenNone::Deny,
+            _ => WhenNone::Keep,
+        }
     }
 
     pub(crate) fn loopback(&self) -> Loopback {
@@ -358,13 +368,6 @@ impl<'a> Evaluator<'a> {
 /// Returns `readiness.minEndpoints`, or its default.
 pub(crate) fn min_endpoints(policy: &Policy) -> u32 {
     policy.readiness.min_endpoints.map_or(1, NonZeroU32::get)
-}
-
-/// Returns `readiness.whenNone`. The default of a ServiceDNSRecord is what `allowServiceWithoutEndpoints: false`
-/// promises in KubeFed.
-fn when_none(workload: Workload<'_>, policy: &Policy) -> WhenNone {
-    let default = if service_record(workload).is_some() { WhenNone::Deny } else { WhenNone::Keep };
-    policy.readiness.when_none.unwrap_or(default)
 }
 
 /// Returns the export of a workload in a cluster, or in one of its record sets there.

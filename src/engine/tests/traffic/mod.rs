@@ -15,6 +15,7 @@ mod properties;
 mod replicas;
 mod simulated_checks;
 mod weights;
+mod when_none;
 
 use std::{net::IpAddr, sync::Arc};
 
