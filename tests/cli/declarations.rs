@@ -66,7 +66,7 @@ fn changed_crds_get_a_new_version() {
     let checksum = version_checksums(specs.to_string()).next().expect("a checksum");
     assert_eq!(
         (mcdns_api::crd::VERSION, checksum.as_str()),
-        (16, "f09143fa66a480a7"),
+        (16, "89c047a62e470925"),
         "raise VERSION in src/api/crd/mod.rs once per release, and then update this test"
     );
 }

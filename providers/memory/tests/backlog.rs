@@ -295,11 +295,10 @@ async fn a_failover_overtakes_rewrites_that_only_change_the_ttl() {
     seconds(1).await;
     assert_eq!(zone.count(&failing, ONE), 20);
     assert!(zone.handle.report().borrow().pending > 1000);
-    assert_eq!(zone.fixture.store.sets(&zone.apex).len(), hosts.len(), "no name is deleted for its rewrite");
+    assert_eq!(zone.count(&hosts, BOTH), hosts.len() - 20, "no name is deleted for its rewrite");
 
     zone.synced().await;
-    let sets = zone.fixture.store.sets(&zone.apex);
-    assert_eq!(sets.values().flatten().filter(|set| set.ttl == Some(180)).count(), hosts.len() - 20);
+    assert_eq!(hosts.iter().filter(has_old_ttl).count(), 20, "only the failed names want the old TTL");
 }
 
 #[tokio::test(start_paused = true)]

@@ -58,7 +58,7 @@ async fn a_plan_shows_checks_and_helpers_and_creates_nothing() {
     let fixture = Fixture::new();
     let plan = fixture.writer(&managed()).zone.preview(&federation().source(), Timestamp(0)).await.expect("a plan");
     let text = to_text(&[plan]);
-    let line = "+ 180 A [1/checked/a] 52.0.0.1 (aws/weight=3, mcdns/at=_mcdns-1, \
+    let line = "+ 60 A [1/checked/a] 52.0.0.1 (aws/weight=3, mcdns/at=_mcdns-1, \
                 mcdns/health-check=HTTP address=52.0.0.1 port=80 interval=10 threshold=3 path=/)";
     assert!(text.contains(line), "{text}");
     assert!(fixture.service.calls().keys().all(|action| action.starts_with("List")), "{:?}", fixture.service.calls());

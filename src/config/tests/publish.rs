@@ -134,7 +134,7 @@ publish:
   manager: m
   to:
     - {name: aws, zones: [a.test], delegate: [sub.a.test], route53: {}}
-    - {name: hook, zones: [b.test], dryRun: true, webhook: {url: 'http://127.0.0.1:8888'}}
+    - {name: hook, zones: [b.test], policy: dry-run, webhook: {url: 'http://127.0.0.1:8888'}}
     - {name: core, zones: [c.test], etcd: {endpoints: ['http://127.0.0.1:2379']}}";
     let zones = accepted(text).engine_setup(Options::default()).long_denial_zones;
     assert_eq!(zones.iter().map(ToString::to_string).collect::<Vec<_>>(), ["a.test", "b.test"]);

@@ -200,7 +200,9 @@ fn why_ingress_record_is_kept(workload: Workload<'_>, export: &BorrowedExport<'_
             let (host, _) = by_host.into_iter().find(|(_, ready)| *ready == 0)?;
             Some(format!("{host} shares the record with a host name that has a ready backend"))
         }
-        _ if export.allows_unready => Some(format!("a backend is not a Service, or {UNREADY_ANNOTATION} is set")),
+        _ if export.allows_unready => {
+            Some(format!("a backend is a resource or a target group, or {UNREADY_ANNOTATION} is set"))
+        }
         None if !workload.backend_services().is_empty() => {
             Some("a backend Service does not match memberSelector, or has no EndpointSlice".to_owned())
         }

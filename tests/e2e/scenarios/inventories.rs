@@ -116,7 +116,7 @@ fn a_replica_without_state_denies_and_empties_nothing_while_karmada_cannot_list_
     let start = || karmada_reader(&world, "/apis/cluster.karmada.io/", &is_down).start();
     let endpoint = format!("{SYSTEM}/mcdns.service.test.nginx");
     let until_endpoint = |addresses: &str| {
-        let line = format!("{GLOBAL} 180 A {addresses}");
+        let line = format!("{GLOBAL} 60 A {addresses}");
         until_equal(&line, &true, || world.endpoints(&endpoint).contains(&line));
         let metadata = &world.host().read(kinds::DNS_ENDPOINT, &endpoint).expect("a DNSEndpoint")["metadata"];
         (metadata["uid"].clone(), metadata["generation"].as_u64().expect("a generation"))

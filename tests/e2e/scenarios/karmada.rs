@@ -166,7 +166,7 @@ fn release_load_balancer(karmada: &Karmada, replicas: [&Mcdns; 2]) {
 /// Neither a running replica nor a new one without state denies a name or changes a DNSEndpoint.
 fn lose_aggregated_api_server(world: &World, karmada: &mut Karmada, mut old: Mcdns, kubeconfig: &Path) {
     let endpoint = format!("{SYSTEM}/mcdns.service.shop.web");
-    let line = format!("{} 180 A {TWO}", WEB[0]);
+    let line = format!("{} 60 A {TWO}", WEB[0]);
     until_equal(&line, &true, || world.endpoints(&endpoint).contains(&line));
     let version = || {
         let metadata = &world.host().read(kinds::DNS_ENDPOINT, &endpoint).expect("a DNSEndpoint")["metadata"];

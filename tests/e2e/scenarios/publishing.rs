@@ -77,8 +77,8 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
     let settings = json!({"sources": {"discovery": {"domain": "galactic", "from": ["labels"]}}});
     let [web, old] = ["web", "old"].map(|name| format!("{SYSTEM}/mcdns.ingress.test.{name}"));
     let mut mcdns = Wanted::new(&world).settings(&settings).start();
-    world.until_endpoints(&web, &[&format!("{HOST} 180 A {ONE} {TWO}")]);
-    world.until_endpoints(&old, &[&format!("old.example.com 180 A {ONE}")]);
+    world.until_endpoints(&web, &[&format!("{HOST} 60 A {ONE} {TWO}")]);
+    world.until_endpoints(&old, &[&format!("old.example.com 60 A {ONE}")]);
 
     // A successor without state neither serves nor keeps what was left behind.
     mcdns.stop();
@@ -95,7 +95,7 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
     world.until_condition(kinds::TRAFFIC_POLICY, "test/web", "Healthy", "True", "Healthy");
     let record = &world.status(kinds::TRAFFIC_POLICY, "test/web")["records"][0];
     assert_eq!([&record["kind"], &record["name"], &record["host"]], ["Ingress", "web", HOST]);
-    world.until_endpoints(&web, &[&format!("{HOST} 180 A {ONE}")]);
+    world.until_endpoints(&web, &[&format!("{HOST} 60 A {ONE}")]);
 
     let kubeconfig = world.kubeconfig("host", ADMINISTRATOR);
     let live = |line: &str| {
@@ -113,22 +113,22 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
     let unreported = |line: &str| format!("{line} --settings {}", other.display());
     for (line, succeeds, parts) in [
         ("explain www.example.com", true, &["Ingress test/web", "A NOERROR", ONE, TWO][..]),
-        ("records", true, &["www.example.com. 180 IN A 192.0.2.1"]),
+        ("records", true, &["www.example.com. 60 IN A 192.0.2.1"]),
         ("simulate --fail-cluster c1", true, &["1 name would move"]),
         ("drain c1 --dry-run", true, &["1 name would move"]),
         ("drain c1 --record HTTPRoute/test/web", false, &["matches no record"]),
         (&unreported("explain www.example.com"), true, &["is a name of Ingress test/web", "A NOERROR", ONE, "--admin"]),
-        (&unreported("records"), true, &["www.example.com. 180 IN A 192.0.2.1", "does not read members"]),
+        (&unreported("records"), true, &["www.example.com. 60 IN A 192.0.2.1", "does not read members"]),
         (&unreported("simulate --fail-cluster c1"), false, &["leaves out 1 discovered workload"]),
         (&unreported("drain c1 --dry-run"), false, &["leaves out 1 discovered workload"]),
         (&unreported("drain elsewhere"), true, &["no KubeFedCluster elsewhere", "created drain"]),
-        ("drain c1 --record Ingress/test/web --over 0s --ttl 180s", true, &["created drain"]),
+        ("drain c1 --record Ingress/test/web --over 0s --ttl 60s", true, &["created drain"]),
     ] {
         let (succeeded, output) = live(line);
         assert!(succeeded == succeeds && parts.iter().all(|part| output.contains(part)), "{line}\n{output}");
     }
     world.until_condition(kinds::DRAIN, &format!("{SYSTEM}/elsewhere"), "Accepted", "False", "UnknownCluster");
     mcdns.until_data(HOST, &[TWO]);
-    world.until_endpoints(&web, &[&format!("{HOST} 180 A {TWO}")]);
+    world.until_endpoints(&web, &[&format!("{HOST} 60 A {TWO}")]);
     assert!(!mcdns.log().contains("not written"), "{}", mcdns.log());
 }

@@ -80,7 +80,7 @@ fn a_handover_is_final_after_the_hour() {
     let mut server = pruned();
     assert_eq!(server.engine.next_deadline(), Some(START.plus_seconds(3600)));
     wait(&mut server, 3600);
-    assert_eq!((ttl(&server), server.engine.next_deadline()), (180, None));
+    assert_eq!((ttl(&server), server.engine.next_deadline()), (60, None));
     server.load(claim(Service, 1, 0));
     assert_eq!(owner(&server), Some(2));
 }
@@ -89,7 +89,7 @@ fn a_handover_is_final_after_the_hour() {
 fn a_name_that_nobody_waited_for_does_not_come_back() {
     let mut server = started(&[], claim(Service, 1, 20));
     server.load([withdraw(Service, 1), claim(Service, 2, 30)].concat());
-    assert_eq!(ttl(&server), 180);
+    assert_eq!(ttl(&server), 60);
     server.load(claim(Service, 1, 10));
     assert_eq!(owner(&server), Some(2));
 }
@@ -110,7 +110,7 @@ fn a_namespace_that_is_not_admitted_gets_nothing_back() {
     let mut server = pruned();
     server.engine.set_deletion_guard(generators::no_guard());
     server.load(vec![domain_for("team2")]);
-    assert_eq!(ttl(&server), 180);
+    assert_eq!(ttl(&server), 60);
     server.load([vec![domain("galactic", "example.com")], claim(Service, 1, 0)].concat());
     assert_eq!(owner(&server), Some(2));
 }

@@ -12,8 +12,13 @@ use mcdns_model::{
     traffic::{Confirmation, Drain, DrainPhase, DrainStatus, Policy},
 };
 
-use super::{THREE, checked, federation, in_file, in_host, level, nginx, tiers, weights, with_policy};
+use super::{THREE, federation, in_file, in_host, level, nginx, tiers, weights, with_policy};
 use crate::federation::{Federation, base_objects, gone, service};
+
+/// A policy with a check, whose drains take as long as those of a record without one.
+fn checked() -> Policy {
+    Policy { ttl: Some(180), ..super::checked() }
+}
 
 fn drain(cluster: &str) -> Drain {
     Drain { over: Duration::from_secs(100), ..Drain::new(cluster.into()) }

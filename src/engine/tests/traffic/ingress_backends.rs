@@ -48,7 +48,7 @@ fn a_cluster_leaves_without_a_ready_backend_and_returns_with_one(#[case] down: &
     let mut federation = with_hosts(&[WWW]);
     federation.load(vec![pods("a", "web", down)]);
     assert_eq!(federation.rrsets_at(WWW), ["A 10.0.0.2"]);
-    assert_eq!(federation.status(RecordKind::Ingress)[1], "a us/us1: ", "host-only servers read the status");
+    assert_eq!(federation.status(RecordKind::Ingress)[1], "a /: ", "host-only servers read the status");
     federation.load(vec![pods("a", "web", &[true])]);
     assert_eq!(federation.rrsets_at(WWW), ["A 10.0.0.1 10.0.0.2"]);
     assert_eq!(federation.findings(), [""; 0]);
@@ -57,7 +57,7 @@ fn a_cluster_leaves_without_a_ready_backend_and_returns_with_one(#[case] down: &
 #[test]
 fn all_clusters_stay_if_none_is_ready_unless_the_policy_denies() {
     let mut federation = with_hosts(&[WWW]);
-    federation.load(vec![pods("a", "web", &[]), pods("b", "web", &[false])]);
+    federation.load(vec![pods("a", "web", &[false]), pods("b", "web", &[false])]);
     assert_eq!(federation.rrsets_at(WWW), ["A 10.0.0.1 10.0.0.2"]);
     let readiness = ReadinessPolicy { min_endpoints: None, when_none: Some(WhenNone::Deny) };
     federation.load(vec![file_policy(Policy { targets: vec![record()], readiness, ..Policy::default() })]);
@@ -68,7 +68,7 @@ fn all_clusters_stay_if_none_is_ready_unless_the_policy_denies() {
 #[case::unread(&["other"], "does not match memberSelector")]
 #[case::unread_beside_a_dead_one(&["web", "other"], "does not match memberSelector")]
 #[case::external_name(&["web", "external"], "has no EndpointSlice")]
-#[case::bucket_or_annotation(&["web", UNCOUNTED_BACKEND], "a backend is not a Service")]
+#[case::bucket_or_annotation(&["web", UNCOUNTED_BACKEND], "allow-without-endpoints is set")]
 fn a_backend_without_known_endpoints_counts_as_ready(#[case] services: &[&str], #[case] reason: &str) {
     let mut federation = with_hosts(&[WWW]);
     let external = member_object("a", ResourceKind::Service, "external", Resource::LoadBalancer(items(&[])));

@@ -11,7 +11,7 @@ fn idle(published_zone: &str) -> Federation {
     let long_denial_zones = [published_zone.parse().expect("a name")].into();
     let mut federation = Federation { engine: Engine::new(Setup { long_denial_zones, ..Setup::default() }), now: None };
     federation.load([base_objects("a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2"), vec![nginx()]].concat());
-    federation.load(vec![slice("a", "nginx-1", &[false]), slice("b", "nginx-1", &[])]);
+    federation.load(vec![slice("a", "nginx-1", &[false]), slice("b", "nginx-1", &[false])]);
     federation
 }
 

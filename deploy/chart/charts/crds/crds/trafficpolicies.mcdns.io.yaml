@@ -559,7 +559,8 @@ spec:
                   whenNone:
                     description: >-
                       If no endpoint is ready, `Keep` still answers with addresses and `Deny` does
-                      not. The default is `Keep`, but `Deny` for a ServiceDNSRecord whose zone has no publisher other than etcd.
+                      not. The default is `Keep`, but `Deny` for a ServiceDNSRecord whose zone has no
+                      publisher other than etcd.
                     enum:
                     - Keep
                     - Deny

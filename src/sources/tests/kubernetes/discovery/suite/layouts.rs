@@ -173,11 +173,9 @@ pub(super) fn record_objects() -> Vec<Layout> {
         why_kept,
         ..services().remove(0)
     });
-    let ingresses = combine(&[INGRESS], RULE_HOSTS, &INGRESS_BACKENDS[..4]).into_iter().map(|one| Layout {
-        in_host: record("IngressDNSRecord", json!({"hosts": one.names})),
-        why_kept: "an IngressDNSRecord",
-        ..one
-    });
+    let ingresses = combine(&[INGRESS], RULE_HOSTS, INGRESS_BACKENDS)
+        .into_iter()
+        .map(|one| Layout { in_host: record("IngressDNSRecord", json!({"hosts": one.names})), ..one });
     ingresses.chain(services).collect()
 }
 
