@@ -284,11 +284,11 @@ async fn a_failover_overtakes_rewrites_that_only_change_the_ttl() {
     }
     zone.handle.changed(&changed);
     seconds(2).await;
-    let has_old_ttl = |label: &&String| {
+    let with_old_ttl = || -> Vec<_> {
         let sets = zone.fixture.store.sets(&zone.apex);
-        sets[&name(&format!("{label}.test"))].iter().all(|set| set.ttl == Some(60))
+        hosts.iter().filter(|label| sets[&name(&format!("{label}.test"))][0].ttl == Some(60)).collect()
     };
-    let failing: Vec<_> = hosts.iter().rev().filter(has_old_ttl).take(20).collect();
+    let failing: Vec<_> = with_old_ttl().into_iter().rev().take(20).collect();
     assert_eq!(failing.len(), 20);
 
     zone.want(&failing, ONE);
@@ -298,7 +298,7 @@ async fn a_failover_overtakes_rewrites_that_only_change_the_ttl() {
     assert_eq!(zone.count(&hosts, BOTH), hosts.len() - 20, "no name is deleted for its rewrite");
 
     zone.synced().await;
-    assert_eq!(hosts.iter().filter(has_old_ttl).count(), 20, "only the failed names want the old TTL");
+    assert_eq!(with_old_ttl().len(), 20, "only the failed names want the old TTL");
 }
 
 #[tokio::test(start_paused = true)]

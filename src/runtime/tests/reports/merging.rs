@@ -85,6 +85,45 @@ fn an_ingress_and_the_networks_of_nodes_reach_other_sites() {
 }
 
 #[test]
+fn sites_agree_on_the_backends_of_an_ingress_record() {
+    let mut world = World::new();
+    let member = |cluster: &str, kind, resource| {
+        Observation::new(ObjectKey::member(&cluster.into(), kind, "shop", "www"), resource)
+    };
+    for (site, cluster, address) in [(OHIO, "ohio", "192.0.2.8"), (TOKYO, "tokyo", "192.0.2.9")] {
+        let record = mcdns_model::IngressRecordFact { hosts: vec!["www.example.com".to_owned()], ttl: 0 };
+        let rules = [(String::new(), vec!["www".into()])];
+        let objects = vec![
+            Observation::new(
+                ObjectKey::host(ResourceKind::IngressRecord, "shop", "www"),
+                Resource::IngressRecord(record),
+            ),
+            member(cluster, ResourceKind::Ingress, Resource::LoadBalancer(targets([address]))),
+            member(cluster, ResourceKind::IngressBackends, Resource::IngressBackends(rules.into())),
+            member(cluster, ResourceKind::Service, Resource::LoadBalancer(Vec::new())),
+        ];
+        world.observe(site, objects);
+    }
+    let assert_answers = |world: &mut World, expected: &[u8]| {
+        world.wait(2);
+        for &site in SERVERS {
+            assert_eq!(world.sites[site].server.last_octets(&"www.example.com".parse().unwrap()), expected);
+        }
+    };
+    let slice = |ready| {
+        let endpoints = [mcdns_model::Endpoint { address: None, ready }].into();
+        let fact = mcdns_model::EndpointsFact { service: "www".into(), endpoints };
+        vec![member("tokyo", ResourceKind::EndpointSlice, Resource::Endpoints(fact))]
+    };
+    // A Service without a slice may have the type ExternalName.
+    assert_answers(&mut world, &[8, 9]);
+    world.observe(TOKYO, slice(false));
+    assert_answers(&mut world, &[8]);
+    world.observe(TOKYO, slice(true));
+    assert_answers(&mut world, &[8, 9]);
+}
+
+#[test]
 fn the_clusters_of_a_silent_or_leaderless_site_get_the_grace_period() {
     for lost in [Contact::Silent, Contact::Leaderless] {
         let mut world = World::new();
