@@ -7,7 +7,13 @@
 //! Checksums are stored, and servers of different releases compare them, so they must never change. For that reason the
 //! guards of publishers and of dynamic records keep their own checksum algorithms.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use mcdns_dns::OwnerName;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     ObjectKey, Timestamp,
@@ -140,6 +146,39 @@ impl Fnv {
 
     fn to_hex(self) -> String {
         format!("{:016x}", self.0)
+    }
+}
+
+/// The zones in which deletions are held, by publisher.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct PublisherHolds(BTreeMap<String, BTreeSet<OwnerName>>);
+
+impl PublisherHolds {
+    /// Whether no publisher holds deletions.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether a publisher holds deletions in a zone.
+    pub fn contains(&self, publisher: &str, apex: &OwnerName) -> bool {
+        self.0.get(publisher).is_some_and(|zones| zones.contains(apex))
+    }
+
+    /// Each publisher with each of its zones.
+    pub fn zones(&self) -> impl Iterator<Item = (&str, &OwnerName)> {
+        self.0.iter().flat_map(|(publisher, zones)| zones.iter().map(move |apex| (publisher.as_str(), apex)))
+    }
+
+    /// Records whether a publisher holds deletions in a zone.
+    pub fn set(&mut self, publisher: &str, apex: &OwnerName, is_held: bool) {
+        let zones = self.0.entry(publisher.to_owned()).or_default();
+        if is_held {
+            zones.insert(apex.clone());
+        } else {
+            zones.remove(apex);
+        }
+        self.0.retain(|_, zones| !zones.is_empty());
     }
 }
 

@@ -157,6 +157,14 @@ impl Guard {
         self.held.names()
     }
 
+    /// Holds the losses of these names whatever their number, unless the guard is turned off. The next check forgets
+    /// the names that lose nothing.
+    pub fn hold_names(&mut self, cause: &str, names: &[&OwnerName], now: Timestamp) {
+        if self.options.percent < 100 {
+            self.held.add(cause, names, self.window_start(now), now);
+        }
+    }
+
     /// The hold of each checksum that was valid at the last check.
     pub fn holds(&self) -> SortedMap<Arc<str>, CurrentHold> {
         self.checksums.holds()
@@ -272,7 +280,8 @@ impl Guard {
             let counted: SortedMap<&OwnerName, &Group> =
                 applied.chain(recent).map(|group| (group.owner(), group)).collect();
             if self.options.is_exceeded(counted.len(), of) && !is_one_service(apex, counted.values().copied()) {
-                self.held.add(cause, losses, window_start, now);
+                let names: Vec<_> = losses.iter().map(|loss| loss.by).collect();
+                self.held.add(cause, &names, window_start, now);
             }
             for hold in self.held.by_hold(losses) {
                 // The reason includes the applied losses for as long as they count together with the hold.

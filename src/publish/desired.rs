@@ -256,6 +256,12 @@ impl DesiredRecords {
         }
     }
 
+    /// The names that are not desired, and that the plan keeps only because data is missing.
+    pub(crate) fn postponed_deletions<'a>(&'a self, plan: &'a Plan) -> impl Iterator<Item = &'a OwnerName> {
+        let unsettled = plan.skipped.iter().filter(|skipped| matches!(skipped.why, SkipReason::Unsettled(_)));
+        unsettled.map(|skipped| &skipped.owner).filter(|owner| !self.records.contains_key(*owner))
+    }
+
     /// The names whose change only removes displaced private targets. It looks like a failover, but is routine.
     pub(crate) fn routine_names(&self, plan: &Plan) -> BTreeSet<OwnerName> {
         let routine = plan

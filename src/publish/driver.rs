@@ -189,6 +189,7 @@ impl Driver {
                 last_term = term;
                 self.reset_cache();
                 self.is_compared = false;
+                *self.inbox.holds_deletions.lock().unwrap_or_else(PoisonError::into_inner) = None;
                 if let Some(checksum) = &self.release_checksum {
                     // A release from the annotation does not carry over to another term.
                     self.zone.withdraw(checksum);
@@ -514,6 +515,9 @@ impl Driver {
     async fn compare(&mut self, read: Result<CurrentZone, PublishError>) {
         // The comparison covers all names in the inbox.
         self.take_names();
+        if !self.is_compared && self.source.has_stored_hold(self.zone.apex()) {
+            self.zone.resume_hold();
+        }
         let release_checksum = self.release_checksum.clone().filter(|_| !self.is_compared);
         if let Some(checksum) = &release_checksum {
             self.zone.release(checksum);
@@ -616,6 +620,9 @@ impl Driver {
         *self.inbox.unsent.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.unsent();
         *self.inbox.held_teams.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.held_teams();
         *self.inbox.holds.lock().unwrap_or_else(PoisonError::into_inner) = self.zone.holds_by_checksum();
+        let holds_deletions = self.zone.holds_deletions();
+        *self.inbox.holds_deletions.lock().unwrap_or_else(PoisonError::into_inner) =
+            (holds_deletions || self.is_compared).then_some(holds_deletions);
         let queue = self.zone.scheduler().queue();
         let refused = self.zone.state().quarantine.changes().filter(|change| !queue.is_queued(change.owner()));
         *self.inbox.usage.lock().unwrap_or_else(PoisonError::into_inner) =

@@ -6,6 +6,9 @@
 //!
 //! Deletions are added up per cause, such as the loss of one cluster. This module keeps the cause of each name, exempts
 //! some changes, and finds the namespaces (*teams* in the code) that a hold concerns.
+//!
+//! A new leader learns only that deletions were held in a zone, not which. It *resumes* that hold with all deletions
+//! that are pending in its first plan.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -21,8 +24,13 @@ use mcdns_plan::{Change, CurrentHold, CurrentZone, Guard, GuardOptions, HeldChan
 
 use crate::{Applied, Cause, Scope, config::ZoneConfig, desired::DesiredRecords};
 
+/// The cause of the deletions in a resumed hold.
+const RESUMED: &str = "pending since a restart or a change of leader during a hold";
+
 pub(crate) struct DeletionGuard {
     rule: Guard,
+    /// Whether all deletions are held until a plan of the entire zone has been accepted.
+    is_resuming: bool,
     /// The cause of each change that has not been applied yet.
     causes: SortedMap<OwnerName, Cause>,
     /// The last accepted plan, with the held and skipped names of the entire zone.
@@ -60,7 +68,7 @@ pub(crate) struct Approval {
 impl DeletionGuard {
     pub(crate) fn new(zone: &ZoneConfig, options: GuardOptions) -> Self {
         let last_plan = Plan::new(zone.publisher.name(), zone.apex.clone(), Vec::new(), Vec::new());
-        Self { rule: Guard::new(options), causes: SortedMap::new(), last_plan }
+        Self { rule: Guard::new(options), is_resuming: false, causes: SortedMap::new(), last_plan }
     }
 
     pub(crate) fn last_plan(&self) -> &Plan {
@@ -94,6 +102,16 @@ impl DeletionGuard {
     /// The names that every plan must cover: those of the last plan's holds, and held names that it had to skip.
     pub(crate) fn held_names(&self) -> BTreeSet<OwnerName> {
         self.last_plan.held_names().chain(self.rule.held_names()).cloned().collect_btree()
+    }
+
+    /// Whether deletions are held that a new leader could not recognize by itself.
+    pub(crate) fn holds_deletions(&self) -> bool {
+        self.is_resuming || self.rule.held_names().next().is_some()
+    }
+
+    /// Holds the deletions that are pending in the next plan of the entire zone.
+    pub(crate) fn resume_hold(&mut self) {
+        self.is_resuming = true;
     }
 
     /// The hold of each valid checksum.
@@ -156,6 +174,10 @@ impl DeletionGuard {
         };
         let world = World { current, cause: &|owner| cause(owner).to_string(), zone_known: desired.zone_known };
         let mut rule = self.rule.clone();
+        if self.is_resuming {
+            let pending = plan.changes.iter().map(Change::owner).chain(desired.postponed_deletions(&plan));
+            rule.hold_names(RESUMED, &pending.collect::<Vec<_>>(), now);
+        }
         let mut check = |plan| rule.check_new(plan, world, now, is_queued, desired.held.clone());
         let is_requested = |owner: &OwnerName| {
             desired.zone_known && matches!(cause(owner), Cause::DynamicUpdate(apex) if apex == zone.zone_of(owner))
@@ -188,6 +210,7 @@ impl DeletionGuard {
     /// Counts the deletions of a plan that has been queued, and records its holds.
     pub(crate) fn accept(&mut self, verdict: Verdict, scope: &Scope) {
         self.rule = verdict.rule;
+        self.is_resuming &= *scope != Scope::Zone;
         self.causes.extend(verdict.held_causes);
         self.record(verdict.plan, scope);
     }
@@ -275,8 +298,10 @@ mod properties;
 
 #[cfg(test)]
 mod tests {
+    use mcdns_plan::{SkipReason, Skipped};
+
     use super::*;
-    use crate::fixture::{config, delete, listing, name, plan};
+    use crate::fixture::{config, create, delete, failover, listing, name, plan};
 
     const NAMES: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 
@@ -318,6 +343,46 @@ mod tests {
             let [hold] = &guard.last_plan().held[..] else { panic!("one hold is expected") };
             assert_eq!((hold.changes.len(), guard.teams_of(hold).only.as_deref()), (held, only));
         }
+    }
+
+    /// Accepts a plan of the entire zone, and returns how many of its changes are applied and held.
+    fn accept_plan(guard: &mut DeletionGuard, plan: Plan) -> (usize, usize) {
+        let mut desired = DesiredRecords::default();
+        desired.zone_known = true;
+        let verdict = guard.check(&config(), plan, &listing(&NAMES), &desired, &|_| false, Timestamp(0));
+        let counts = (verdict.plan.changes.len(), verdict.plan.held_names().count());
+        guard.accept(verdict, &Scope::Zone);
+        counts
+    }
+
+    #[test]
+    fn a_resumed_hold_has_only_the_deletions_that_were_pending() {
+        let mut guard = guard();
+        guard.resume_hold();
+        assert_eq!(accept_plan(&mut guard, plan([delete("a"), failover("b"), create("new")])), (2, 1));
+        assert_eq!(accept_plan(&mut guard, plan([delete("a"), delete("b")])), (1, 1));
+        assert!(guard.holds_deletions());
+        assert_eq!(accept_plan(&mut guard, plan([])), (0, 0));
+        assert!(!guard.holds_deletions());
+    }
+
+    #[test]
+    fn a_resumed_hold_includes_the_deletions_that_wait_for_an_unread_cluster() {
+        let mut guard = guard();
+        guard.resume_hold();
+        let skip = |label| Skipped { owner: name(label), why: SkipReason::Unsettled("ohio is unread".to_owned()) };
+        let incomplete = Plan::new("offline", config().apex, Vec::new(), vec![skip("a"), skip("b")]);
+        assert_eq!(accept_plan(&mut guard, incomplete), (0, 0));
+        assert!(guard.holds_deletions());
+        assert_eq!(accept_plan(&mut guard, plan([delete("a"), delete("c")])), (1, 1));
+    }
+
+    #[test]
+    fn a_guard_that_is_turned_off_resumes_no_hold() {
+        let mut guard = DeletionGuard::new(&config(), GuardOptions { percent: 100, ..GuardOptions::default() });
+        guard.resume_hold();
+        assert_eq!(accept_plan(&mut guard, plan([delete("a")])), (1, 0));
+        assert!(!guard.holds_deletions());
     }
 
     #[test]

@@ -72,6 +72,8 @@ pub(crate) struct Inbox {
     pub(crate) held_teams: Mutex<SortedMap<String, HeldTeams>>,
     /// The hold of each valid checksum.
     pub(crate) holds: Mutex<SortedMap<Arc<str>, CurrentHold>>,
+    /// Whether deletions are held; `None` until this replica knows that in its current term as the zone's writer.
+    pub(crate) holds_deletions: Mutex<Option<bool>>,
     /// See [`PublishedZone::unsent`](crate::PublishedZone::unsent).
     pub(crate) unsent: Mutex<Unsent>,
 }

@@ -16,7 +16,7 @@ use mcdns_engine::{DrainedNames, Engine, ServedView, Update};
 use mcdns_model::{
     RecordId,
     check::Finding,
-    collections::{CollectBTree as _, SortedSet},
+    collections::{CollectBTree as _, SortedMap, SortedSet},
     site::SiteName,
 };
 use mcdns_plan::{CurrentHold, GuardOptions, ManagerId, Plan};
@@ -191,6 +191,16 @@ impl Publishing {
     /// The hold that has this checksum or had it until recently, whichever zone it is in.
     pub fn hold(&self, checksum: &str) -> Option<CurrentHold> {
         self.zones.iter().find_map(|(_, _, handle)| handle.hold(checksum))
+    }
+
+    /// Whether deletions are held, for each publisher and zone that this replica writes and has compared.
+    pub fn held_zones(&self) -> SortedMap<(String, OwnerName), bool> {
+        let written = self.zones.iter().filter(|(_, _, handle)| !handle.is_dry_run);
+        let known = written.filter_map(|(publisher, apex, handle)| {
+            let is_held = (*handle.inbox.holds_deletions.lock().unwrap_or_else(PoisonError::into_inner))?;
+            Some(((publisher.clone(), apex.clone()), is_held))
+        });
+        known.collect()
     }
 
     /// Passes on the current `RELEASE_ANNOTATION` of each Domain, by apex. Held

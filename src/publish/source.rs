@@ -61,6 +61,12 @@ pub trait WantedSource: Send + Sync + 'static {
         None
     }
 
+    /// Whether it is stored that the publisher holds deletions in this zone.
+    fn has_stored_hold(&self, apex: &OwnerName) -> bool {
+        let _ = apex;
+        false
+    }
+
     /// While some clusters are unread, returns the targets that the source has seen at each name that has lost a
     /// target. Only these targets may be removed from the provider, because other published addresses may belong to the
     /// unread clusters. `owners` limits the names.

@@ -28,6 +28,9 @@ pub trait ViewSource: Send + Sync + 'static {
     /// See [`WantedSource::incomplete`].
     fn why_incomplete(&self) -> Option<String>;
 
+    /// See [`WantedSource::has_stored_hold`].
+    fn is_hold_stored(&self, apex: &OwnerName) -> bool;
+
     /// See [`WantedSource::policies_newer_than`].
     fn newer_policies(&self, version: i64, policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName>;
 
@@ -139,6 +142,10 @@ impl ViewSource for EngineSource {
         None
     }
 
+    fn is_hold_stored(&self, _: &OwnerName) -> bool {
+        false
+    }
+
     fn newer_policies(&self, _: i64, _: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {
         BTreeSet::new()
     }
@@ -153,6 +160,10 @@ impl<S: ViewSource> WantedSource for S {
     fn names(&self, apex: &OwnerName, owners: Option<&BTreeSet<OwnerName>>) -> Option<Vec<RoutedName>> {
         let (apex, owners) = (apex.clone(), owners.cloned());
         self.select(move |names| names.routed(&apex, owners.as_ref()))?
+    }
+
+    fn has_stored_hold(&self, apex: &OwnerName) -> bool {
+        self.is_hold_stored(apex)
     }
 
     fn oldest_targets(&self, owners: Vec<OwnerName>) -> Vec<(OwnerName, Rrset)> {

@@ -217,6 +217,15 @@ impl PublishedZone {
         self.guard.release(checksum);
     }
 
+    /// Holds the deletions that are pending at the next comparison, because an earlier leader held some.
+    pub(crate) fn resume_hold(&mut self) {
+        self.guard.resume_hold();
+    }
+
+    pub(crate) fn holds_deletions(&self) -> bool {
+        self.guard.holds_deletions()
+    }
+
     /// Cancels a release that has not been used.
     pub fn withdraw(&mut self, checksum: &str) {
         self.guard.withdraw(checksum);

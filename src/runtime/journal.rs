@@ -30,6 +30,8 @@ pub(crate) const MEMORY_NOTE: &str = "engine";
 pub(crate) const CORDONS_NOTE: &str = "cordons";
 /// Key of the note with [`mcdns_engine::Traffic::memory`].
 pub(crate) const TRAFFIC_NOTE: &str = "traffic";
+/// Key of the note with the zones in which publishers hold deletions.
+pub(crate) const PUBLISHER_HOLDS_NOTE: &str = "publisherHolds";
 
 /// Key of the note that records how recent the saved objects of each cluster are. A restarted server compares it with
 /// the sequence number of the leader's report about the clusters, to choose the newer data.

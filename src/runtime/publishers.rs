@@ -251,6 +251,7 @@ impl Subscriber for Publishers {
         if self.deadline.take_if(|at| *at <= Instant::now()).is_some()
             || commit.sites && self.lease_findings(state) != self.lease_findings
         {
+            self.runtime.submit(Input::PublisherHolds(publishing.held_zones()));
             self.report(&publishing.reports(), state);
         }
     }
@@ -287,6 +288,11 @@ impl ViewSource for DesiredNames {
             let view = views.engine(state.engine(), &publisher)?;
             Some(read(NamesToPublish(&view, empty_levels, views.omitted(&publisher))))
         })?
+    }
+
+    fn is_hold_stored(&self, apex: &OwnerName) -> bool {
+        let (publisher, apex) = (self.publisher.clone(), apex.clone());
+        self.runtime.blocking_view(move |state| state.publisher_holds().contains(&publisher, &apex)).unwrap_or(true)
     }
 
     fn newer_policies(&self, version: i64, mut policies: BTreeSet<NamespacedName>) -> BTreeSet<NamespacedName> {

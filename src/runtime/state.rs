@@ -11,6 +11,7 @@
 //! do.
 
 mod gaps;
+mod publisher_holds;
 mod setup;
 mod sites;
 mod stale;
@@ -30,14 +31,15 @@ use mcdns_model::{
     ClusterName, RecordId, ResourceKind, Timestamp,
     check::{Finding, FindingCode},
     collections::{SortedMap, StableSort as _},
+    hold::PublisherHolds,
     report::{ListId, ListState},
     traffic::{Confirmation, Drain},
 };
 use mcdns_sites::Sites;
 use mcdns_state::{History, StateError};
 
-use self::gaps::AddressWait;
 pub use self::setup::Setup;
+use self::{gaps::AddressWait, publisher_holds::WrittenZones};
 use crate::{
     Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, error_chain, faults,
     gaps::{Action, Gap, Permissions},
@@ -68,6 +70,8 @@ pub enum Input {
     Release(String),
     /// The holds and releases of all replicas.
     SharedHolds(SharedHolds),
+    /// Whether deletions are held, for each publisher and zone that this replica writes.
+    PublisherHolds(WrittenZones),
     /// The role of this replica has changed.
     Role(Role),
     /// Whether this replica sees that another one holds the leader lease.
@@ -116,6 +120,8 @@ pub struct State {
     shared_holds: Option<SharedHolds>,
     /// Holds of the sources that detect mass deletions themselves, such as SkyDNS.
     source_holds: SortedMap<SourceId, Vec<HoldSummary>>,
+    publisher_holds: PublisherHolds,
+    written_zones: WrittenZones,
     /// The engine options to apply once it is known which Domains exist. Until then, the zones in the settings are not
     /// served: they would answer NXDOMAIN for the names of workloads, and secondaries would transfer them.
     deferred_options: Option<Options>,
@@ -180,7 +186,15 @@ impl State {
                 }
                 self.compute(now, &mut commit, |engine| engine.release(&checksum, Some(now)).unwrap_or_default());
             }
-            Input::SharedHolds(shared) => self.shared_holds = Some(shared),
+            Input::SharedHolds(shared) => {
+                self.publisher_holds.clone_from(&shared.publishers);
+                self.update_publisher_holds();
+                self.shared_holds = Some(shared);
+            }
+            Input::PublisherHolds(zones) => {
+                self.written_zones = zones;
+                self.update_publisher_holds();
+            }
             Input::Role(role) => self.role = role,
             Input::Follows(follows) => self.follows = follows,
             Input::Refresh(records) => {
@@ -306,6 +320,7 @@ impl State {
             self.catalog.attach(state.clone(), recovered.serials.clone());
             self.journal.attach(state, recovered);
             self.journal.record_traffic(&self.engine);
+            self.update_publisher_holds();
         }
     }
 

@@ -36,6 +36,7 @@ mod preflight;
 mod program;
 mod published_levels;
 mod published_views;
+mod publisher_holds;
 mod publisher_limits;
 mod publisher_log;
 mod publishing;

@@ -300,6 +300,7 @@ impl Subscriber for Controller {
         let replica = holds::Replica {
             revision: state.engine().guard().holds_revision(),
             names: state.engine().name_memory().clone(),
+            publisher_holds: state.publisher_holds().clone(),
             may_write: self.writing.is_some() && role.may_publish && !state.is_paused(),
             leads: role.leads,
         };

@@ -19,8 +19,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
-use mcdns_model::holders::NameMemory;
-use mcdns_runtime::{Change, HoldsExchange, RuntimeHandle, Source, SourceEvent, SourceId, changed};
+use mcdns_model::{hold::PublisherHolds, holders::NameMemory};
+use mcdns_runtime::{Change, HoldsExchange, RuntimeHandle, Source, SourceEvent, SourceId, State, changed};
 use tokio::{
     sync::watch,
     task::JoinSet,
@@ -46,6 +46,7 @@ pub(crate) struct Replica {
     /// A counter that changes whenever the engine's holds change.
     pub(crate) revision: u64,
     pub(crate) names: NameMemory,
+    pub(crate) publisher_holds: PublisherHolds,
     /// Whether the replica has finished its initial sync, and is allowed to write.
     pub(crate) may_write: bool,
     pub(crate) leads: bool,
@@ -158,7 +159,8 @@ impl Sharing {
 
     /// The line for `/readyz`.
     fn problem(&self, error: &StoreError) -> Option<String> {
-        let has_holds = self.runtime.status().holds.iter().any(|hold| hold.kind == "objects");
+        let has_held_objects = self.runtime.status().holds.iter().any(|hold| hold.kind == "objects");
+        let has_holds = has_held_objects || !self.replica.borrow().publisher_holds.is_empty();
         let matters = error.matters(has_holds, &self.replica.borrow().names);
         let name = &self.store.object.name;
         matters.then(|| format!("name holders and holds are not shared with other replicas: ConfigMap {name}: {error}"))
@@ -174,7 +176,7 @@ impl Sharing {
         if !replica.may_write {
             return Ok(stored.version);
         }
-        let Some(own) = self.runtime.view(|state| state.engine().inspect().shared_holds()).await else {
+        let Some(own) = self.runtime.view(State::holds_to_share).await else {
             return Ok(stored.version);
         };
         let wanted = self.exchange.plan(&stored.holds, &own, replica.leads);
@@ -182,7 +184,9 @@ impl Sharing {
             let result = self.store.write(&stored, &wanted).await;
             if matches!(result, Err(StoreError::TooLarge)) {
                 // The new holds do not fit. Still write the releases, for replicas that have the same holds in memory.
-                let releases = stored.holds.clone().merged(wanted, |_| false);
+                let mut releases = stored.holds.clone();
+                releases.publishers.clone_from(&wanted.publishers);
+                let releases = releases.merged(wanted, |_| false);
                 if releases != stored.holds {
                     self.store.write(&stored, &releases).await?;
                 }

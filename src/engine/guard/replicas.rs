@@ -11,6 +11,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, RecordId, Resource, ResourceKind,
     Scope, Timestamp,
     collections::{CollectBTree as _, SortedMap},
+    hold::PublisherHolds,
     holders::{NameHolders, NameMemory},
     stored::HoldKind,
     traffic::ReportedPool,
@@ -52,6 +53,9 @@ pub struct SharedHolds {
     /// The holds of policies and drains. In `holds`, an older mcdns version would take them for a hold of DNSEndpoints.
     #[serde(default, rename = "trafficHolds", skip_serializing_if = "Vec::is_empty")]
     traffic: Vec<SharedHold>,
+    /// The zones in which publishers hold deletions. The engine neither fills nor reads this.
+    #[serde(default, rename = "publisherHolds", skip_serializing_if = "PublisherHolds::is_empty")]
+    pub publishers: PublisherHolds,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,7 +92,7 @@ impl SharedHolds {
             .chain(self.versions.iter().map(|held| &*held.checksum))
     }
 
-    /// One line for each hold: checksum, number, kind and cluster.
+    /// One line for each hold: checksum, number, kind and cluster, or the zone and publisher.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let edits = self.versions.iter().map(|held| format!("{} 1 edited Domain of the host", held.checksum));
         let deletions = self.holds.iter().chain(&self.traffic).map(|hold| {
@@ -96,7 +100,8 @@ impl SharedHolds {
             let kind = hold.full_group().1;
             format!("{checksum} {} {} {}", objects.len(), kind.as_str(), super::report::describe_scope(scope))
         });
-        deletions.chain(edits)
+        let published = self.publishers.zones().map(|(publisher, apex)| format!("deletions in {apex} at {publisher}"));
+        deletions.chain(edits).chain(published)
     }
 
     /// Keeps only the objects that a server needs, depending on whether it watches members or only the host.
@@ -216,6 +221,7 @@ impl GuardReader<'_> {
             released: self.holds.released.clone(),
             originals: self.originals(ranked),
             names,
+            publishers: PublisherHolds::default(),
         }
     }
 

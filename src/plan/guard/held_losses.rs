@@ -44,12 +44,12 @@ impl HeldLosses {
 
     /// Holds the changes that are not held yet. They join the hold of their cause that still counts, or begin a new
     /// one.
-    pub(super) fn add(&mut self, cause: &str, losses: &[NameLoss<'_>], window_start: Timestamp, now: Timestamp) {
+    pub(super) fn add(&mut self, cause: &str, names: &[&OwnerName], window_start: Timestamp, now: Timestamp) {
         let recent = self.0.values().find(|held| *held.cause == *cause && held.since > window_start);
         let hold_began = recent.map_or(now, |held| held.hold_began);
         let held = HeldLoss { cause: cause.into(), since: now, hold_began };
-        for loss in losses {
-            self.0.entry(loss.by.clone()).or_insert_with(|| held.clone());
+        for &name in names {
+            self.0.entry(name.clone()).or_insert_with(|| held.clone());
         }
     }
 

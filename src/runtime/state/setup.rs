@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use mcdns_catalog::{Catalog, read_note};
 use mcdns_engine::{DeletionGuard, Engine, FailbackRole};
-use mcdns_model::{InventoryReport, Observation, ResourceKind, Timestamp, collections::SortedMap, site::SiteOptions};
+use mcdns_model::{
+    InventoryReport, Observation, ResourceKind, Timestamp, collections::SortedMap, hold::PublisherHolds,
+    site::SiteOptions,
+};
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::Sites;
 use mcdns_state::HistoryLimits;
@@ -12,7 +15,10 @@ use mcdns_state::HistoryLimits;
 use super::{AddressWait, ClientInputs, Role, State, withhold_zones};
 use crate::{
     Change, Commit, OpenState, Overlay, SourceEvent,
-    journal::{CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, SITES_NOTE, TRAFFIC_NOTE, saved_site_reports},
+    journal::{
+        CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, PUBLISHER_HOLDS_NOTE, SITES_NOTE, TRAFFIC_NOTE,
+        saved_site_reports,
+    },
     reports::Reports,
     site_rounds,
     startup::Startup,
@@ -93,6 +99,8 @@ impl State {
             rejected_token: None,
             shared_holds: None,
             source_holds: SortedMap::new(),
+            publisher_holds: PublisherHolds::default(),
+            written_zones: SortedMap::new(),
             addresses: if syncs { AddressWait::Syncing } else { AddressWait::Over },
             expects_objects,
             loses_pins,
@@ -116,6 +124,7 @@ impl State {
             if has_federation {
                 this.recover_engine(&mut recovered, now, &mut commit);
             }
+            this.publisher_holds = read_note(&recovered.notes, PUBLISHER_HOLDS_NOTE).unwrap_or_default();
             this.journal.attach(state, recovered);
         }
         // Load all objects in one batch, so that no name is computed without the addresses from another source.
