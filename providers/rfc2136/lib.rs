@@ -192,6 +192,7 @@ impl Publisher for Rfc2136 {
     fn limits(&self, apex: &OwnerName) -> ZoneLimits {
         ZoneLimits {
             negative_ttl: self.cache().get(apex).and_then(|cache| cache.negative_ttl),
+            max_addresses: Some(MAX_GROUP_SIZE / (wire::COMPRESSED_HEAD + 4)),
             ..ZoneLimits::default()
         }
     }

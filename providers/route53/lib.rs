@@ -365,6 +365,7 @@ impl Publisher for Route53 {
             self.cache().get(apex).map(|cache| (cache.record_sets, cache.negative_ttl)).unwrap_or_default();
         ZoneLimits {
             min_ttl: 0,
+            max_addresses: Some(translate::MAX_RECORDS),
             negative_ttl,
             deletion_delay: DELETION_DELAY,
             has_typed_aliases: true,

@@ -38,7 +38,7 @@ use crate::{
 /// The maximum number of sets of one name and type (AWS, "Quotas").
 pub(crate) const MAX_SETS: usize = 100;
 /// The maximum number of records of one set (AWS, "Quotas").
-const MAX_RECORDS: usize = 400;
+pub(crate) const MAX_RECORDS: usize = 400;
 /// The maximum number of characters of one TXT value (AWS, "Supported DNS record types").
 const MAX_VALUE: usize = 4000;
 /// Longest identifier of a set (API reference, `ResourceRecordSet`).

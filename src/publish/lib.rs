@@ -29,6 +29,7 @@ mod desired;
 mod destination;
 mod driver;
 mod error;
+mod excess_addresses;
 #[cfg(test)]
 mod fixture;
 mod guard;

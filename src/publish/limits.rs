@@ -22,6 +22,8 @@ pub struct ZoneLimits {
     pub negative_ttl: Option<Ttl>,
     /// The number of record sets of all writers, and their quota.
     pub record_sets: Option<(usize, usize)>,
+    /// The most addresses that a workload's name keeps if the provider cannot store them all.
+    pub max_addresses: Option<usize>,
     /// How long a name stays after it has lost its last address.
     pub deletion_delay: Duration,
     /// Whether an alias to a name of the same zone needs records of its own type there.

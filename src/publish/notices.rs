@@ -53,6 +53,8 @@ pub(crate) enum Notice {
     Fallback(Obstacle),
     /// The name is published without something that has no effect at the provider.
     Ignored(String),
+    /// The name is published with only this many of its addresses.
+    FewerAddresses(usize),
     /// The failover roles are published as weights.
     FailoverAsWeights,
     /// Objects of the name select the hosted zone with this ID.
@@ -126,6 +128,7 @@ impl Notices {
                 let is_adapted = matches!(
                     notice,
                     Notice::Ignored(_)
+                        | Notice::FewerAddresses(_)
                         | Notice::FailoverAsWeights
                         | Notice::OtherHostedZone(_)
                         | Notice::ServedOnlyElsewhere(_)
@@ -291,6 +294,12 @@ impl Notice {
                 Severity::Warning,
                 format!("{name} is published, but not as written: {why}"),
                 "`mcdns plan` shows what is published",
+            ),
+            Self::FewerAddresses(kept) => (
+                Reason::RrsetTooLarge,
+                Severity::Warning,
+                format!("{name} has only {kept} of its addresses, because the provider cannot store them all"),
+                "put a load balancer in front, or split the workload",
             ),
             Self::FailoverAsWeights => (
                 Reason::FailoverAsWeights,

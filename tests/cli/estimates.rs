@@ -89,7 +89,10 @@ impl Fixture {
     }
 
     pub(crate) fn publish_with(&self, serve: &Value, to: &[Value]) {
-        let settings = json!({"version": 1, "serve": serve, "publish": {"manager": "prod", "to": to}});
+        self.configure(&json!({"version": 1, "serve": serve, "publish": {"manager": "prod", "to": to}}));
+    }
+
+    pub(crate) fn configure(&self, settings: &Value) {
         fs::write(self.scratch.path("settings.yaml"), settings.to_string()).expect("written");
     }
 

@@ -20,6 +20,7 @@ mod handover;
 mod holds;
 mod host_choice;
 mod kubectl_conventions;
+mod large_workloads;
 mod manual;
 mod manual_quotes;
 mod master_files;

@@ -20,12 +20,10 @@ use std::{
 use mcdns_dns::{OwnerName, Rrset, Ttl};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Resource,
-    check::{
-        Reason,
-        mistakes::{Mistake, too_large},
-    },
+    check::{Reason, mistakes::Mistake},
     collections::{CollectBTree as _, SortedMap},
     shared::Shared,
+    traffic::Family,
 };
 
 use super::{
@@ -38,7 +36,7 @@ use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
     names::LevelNames,
     options::EmptyLevels,
-    traffic::{ClusterResult, Evaluation},
+    traffic::{ClusterResult, Evaluation, max_addresses},
     wire::{address_rrsets, alias_rrset},
 };
 
@@ -112,7 +110,7 @@ pub(crate) struct ComputedRecord {
     /// Sorted by name.
     pub(crate) wanted: SortedMap<OwnerName, WantedContent>,
     pub(crate) omitted: Vec<OmittedName>,
-    /// RRsets that are omitted because no message can carry them.
+    /// RRsets that lack addresses because no message can carry them all.
     pub(crate) too_large: Vec<(OwnerName, Mistake)>,
     /// Names that the namespace may not claim or their zone cannot have.
     removed: BTreeSet<OwnerName>,
@@ -426,7 +424,7 @@ impl Context<'_> {
         computed
     }
 
-    /// Removes the names that the namespace may not claim or their zone cannot have, and RRsets that are too large.
+    /// Removes the names that the namespace may not claim or their zone cannot have, and notes RRsets that are too large.
     fn admit_names(&self, claim: &NameClaim<'_>, computed: &mut ComputedRecord) {
         let mut removed = SortedMap::new();
         for name in computed.explicit_names() {
@@ -451,19 +449,34 @@ impl Context<'_> {
                 Err(denial) => computed.refusals.push(Refusal::NamespaceNotAllowed { name: Some(name), denial }),
             }
         }
-        computed.wanted.retain(|name, wanted| {
-            let WantedContent::Addresses(rrsets) = wanted else { return true };
-            let fits = |rrset: &Rrset| self.zones.fits(name, rrset);
-            if !rrsets.iter().all(fits) {
-                let (kept, oversized): (Vec<_>, Vec<_>) = rrsets.iter().cloned().partition(fits);
-                *rrsets = kept.into();
-                computed.too_large.extend(
-                    oversized
-                        .iter()
-                        .map(|rrset| (name.clone(), too_large(name, rrset.record_type, rrset.data().len()))),
-                );
+        computed.too_large = self.shortened_rrsets(computed);
+    }
+
+    /// Describes the RRsets that lack addresses because no message can carry them all.
+    fn shortened_rrsets(&self, computed: &ComputedRecord) -> Vec<(OwnerName, Mistake)> {
+        let is_full = |name: &OwnerName, family: Family| {
+            let Some(WantedContent::Addresses(rrsets)) = computed.wanted.get(name) else { return false };
+            let mut of_family = rrsets.iter().filter(|rrset| rrset.record_type == family.record_type());
+            of_family.any(|rrset| rrset.data().len() == max_addresses(family))
+        };
+        let mut shortened = Vec::new();
+        for family in Family::ALL {
+            if !computed.wanted.keys().any(|name| is_full(name, family)) {
+                continue;
             }
-            !rrsets.is_empty()
-        });
+            for (name, coverage) in self.coverage(computed).into_iter().filter(|(name, _)| is_full(name, family)) {
+                let kept = max_addresses(family);
+                let total = computed.traffic.count_addresses(&coverage, family);
+                if total > kept {
+                    let record_type = family.record_type();
+                    let message = format!(
+                        "{name} {record_type} has only {kept} of its {total} addresses, because no more fit into a DNS message"
+                    );
+                    shortened
+                        .push((name, Mistake::new(message, "put a load balancer in front, or split the workload")));
+                }
+            }
+        }
+        shortened
     }
 }

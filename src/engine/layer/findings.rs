@@ -37,7 +37,7 @@ impl Context<'_> {
         let too_large = computed
             .too_large
             .iter()
-            .map(|(name, one)| one.clone().finding(Reason::RrsetTooLarge, Severity::Error).with_dns_name(name));
+            .map(|(name, one)| one.clone().finding(Reason::RrsetTooLarge, Severity::Warning).with_dns_name(name));
         // Of the objects that share a host, only the one that has the name is told.
         let stranded = if claim.follows { Vec::new() } else { self.stranded_findings(computed) };
         let probes = self.evaluator().probe_findings(&computed.traffic).into_iter();

@@ -98,14 +98,19 @@ fn addresses(range: std::ops::Range<u32>) -> Vec<String> {
 }
 
 #[test]
-fn addresses_that_fit_no_message_are_reported_and_not_frozen() {
+fn addresses_that_fit_no_message_are_shortened_and_reported() {
     let mut federation = Federation::of("c1 us/us1: 10.0.0.1").ingress_record(&["www.example.com"], 0);
     let many = addresses(0..5000);
     let targets: Vec<&str> = many.iter().map(String::as_str).chain(["2001:db8::1"]).collect();
     federation.load(vec![ingress("c1", &targets)]);
-    assert_eq!(federation.rrsets_at("www.example.com"), ["AAAA 2001:db8::1"]);
-    assert!(federation.report().contains("www.example.com A is omitted: its 5000 records"), "{}", federation.report());
+    let rrsets = federation.rrsets_at("www.example.com");
+    assert_eq!((rrsets[0].split(' ').skip(1).count(), &*rrsets[1]), (4000, "AAAA 2001:db8::1"));
+    assert!(federation.report().contains("www.example.com A has only 4000 of its 5000"), "{}", federation.report());
     assert!(federation.conditions(RecordKind::Ingress).contains(" Degraded:NameLeftOut"));
+
+    federation.load(vec![ingress("c1", &targets[1000..])]);
+    assert_eq!(federation.rrsets_at("www.example.com")[0].split(' ').skip(1).count(), 4000);
+    assert_eq!(federation.report(), "");
 }
 
 #[test]

@@ -22,6 +22,7 @@
 //! | `track.rs` | what is kept from one evaluation of a record to the next |
 //! | `input.rs` | which records a changed object or the time affects |
 
+mod answer_size;
 mod audience;
 mod client_rules;
 mod clusters;
@@ -55,6 +56,7 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::answer_size::max_addresses;
 pub(crate) use self::{
     audience::AudienceResult,
     client_rules::{RuleFault, leaves},

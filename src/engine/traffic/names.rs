@@ -12,11 +12,16 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::ClusterTarget,
     traffic::{
-        AnswerPool, Decision, Failback, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Removal, Stage, SteeredName,
+        AnswerPool, Decision, Failback, Family, FamilyDecision, Pool, PoolDecision, ReadyEndpoints, Removal, Selection,
+        Stage, SteeredName,
     },
 };
 
-use super::{AudienceResult, evaluation::Evaluation};
+use super::{
+    AudienceResult,
+    answer_size::{always_fits, fitting_addresses},
+    evaluation::Evaluation,
+};
 use crate::wire::{address_rrsets, alias_rrset};
 
 /// Which pools belong at a name.
@@ -62,8 +67,15 @@ impl Coverage {
 impl Evaluation {
     /// Returns the addresses in the zone's content at a name.
     pub(crate) fn published_addresses(&self, coverage: &Coverage) -> BTreeSet<IpAddr> {
-        let pools = self.general.pools_at(&self.published, coverage).into_iter();
-        pools.flat_map(|one| &one.decided.addresses).copied().collect_btree()
+        let pools = self.general.pools_at(&self.published, coverage);
+        fitting_addresses(pools.iter().map(|pool| &pool.decided.addresses))
+    }
+
+    /// Counts the addresses of a family at a name, including those that do not fit into an answer.
+    pub(crate) fn count_addresses(&self, coverage: &Coverage, family: Family) -> usize {
+        let pools = self.general.pools_at(&self.published, coverage);
+        let addresses = pools.iter().flat_map(|pool| &pool.decided.addresses);
+        addresses.filter(|address| family.contains(**address)).collect_btree::<BTreeSet<_>>().len()
     }
 
     /// Returns the zone's content at a host name. Without steering, all host names that share the evaluation share it.
@@ -219,11 +231,13 @@ impl AudienceResult {
         ttl: Ttl,
         is_published: bool,
     ) -> Option<SteeredName> {
+        let mut selection = self.policy.selection();
         let stage = |(percent, decision): &(u8, Decision)| {
             let remaining = self.pools_at(decision, coverage).into_iter();
-            let remaining = merge_addresses(
+            let mut remaining = merge_addresses(
                 remaining.map(|PoolAtName { index, weight, decided }| ((index, weight, &decided.replaces), decided)),
             );
+            fit_pools(&mut remaining, selection);
             let pools = remaining.into_iter().map(|((index, weight, replaces), addresses)| AnswerPool {
                 name: self.pools[index].name.clone(),
                 locations: [index].iter().chain(replaces).map(|index| self.pools[*index].location.clone()).collect(),
@@ -238,7 +252,6 @@ impl AudienceResult {
         if !is_published && stages.iter().all(|stage| stage.pools.is_empty()) {
             return None;
         }
-        let mut selection = self.policy.selection();
         if let Coverage::Level { above, .. } = coverage {
             selection.proximity = false;
             let rrsets = vec![alias_rrset(above, ttl)];
@@ -253,6 +266,25 @@ impl AudienceResult {
             is_same
         });
         stages.iter().all(|stage| !stage.pools.is_empty()).then(|| SteeredName::new(selection, stages))
+    }
+}
+
+/// Removes addresses from the pools of a stage until every answer that `selection` can make of them fits into a message.
+fn fit_pools<Key: Ord>(pools: &mut SortedMap<Key, BTreeSet<IpAddr>>, selection: Selection) {
+    let count = pools.values().map(BTreeSet::len).sum();
+    if always_fits(selection.max_addresses.map_or(count, |most| count.min(most.get().into()))) {
+        return;
+    }
+    if selection.one_pool {
+        for addresses in pools.values_mut() {
+            *addresses = fitting_addresses([&*addresses].into_iter());
+        }
+    } else {
+        let all: Vec<_> = pools.values().collect();
+        let fitting = fitting_addresses(all.into_iter());
+        for addresses in pools.values_mut() {
+            addresses.retain(|address| fitting.contains(address));
+        }
     }
 }
 

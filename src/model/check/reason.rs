@@ -362,7 +362,7 @@ reasons! {
         InvalidName = "invalid-name",
         /// The zone cannot have the name, or no record of this type at it.
         NameNotAllowed = "name-not-allowed",
-        /// An RRset does not fit into a DNS message.
+        /// A name has only some of its records, because a DNS message or a provider cannot hold them all.
         RrsetTooLarge = "rrset-too-large",
         /// A headless Service has too many host names and Pods to give each Pod a name below each host name.
         PodNamesOmitted = "pod-names-omitted",

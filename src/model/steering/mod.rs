@@ -3,9 +3,11 @@
 //! Which clusters answer is decided in [`traffic`](crate::traffic).
 
 mod load_balancer;
+mod spread;
 mod target;
 
 pub use load_balancer::LoadBalancer;
+pub use spread::spread;
 pub use target::{ClusterTarget, Loopback, Target, TargetProblem};
 
 /// The terms in which messages describe the backends of a record.

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     AnnotationRouter, Limitation, RatedLimitation, RoutedName, Translation, Unpublishable,
+    excess_addresses::with_fewer_addresses,
     limits::ZoneLimits,
     notices::{Notice, Obstacle},
 };
@@ -72,6 +73,9 @@ impl Translator<'_> {
         }
         name.restrict(publisher.client_router().is_some());
         let mut translated = self.translate(&name);
+        if let Some(notice) = self.remove_excess_addresses(&mut name, &mut translated) {
+            desired.notice(&owner, notice);
+        }
         if let Some(first) = &translated.translation
             && let Some(target) = self.oldest_targets.apply(&mut name.wanted, &first.group)
         {
@@ -148,6 +152,24 @@ impl Translator<'_> {
             if name.is_empty() { (None, Vec::new()) } else { name.largest_part(existing, convert) };
         let limitations = if name.policy.is_some() { zone.publisher.limitations(name, existing) } else { Vec::new() };
         Translated { translation, omissions, limitations }
+    }
+
+    /// If the provider cannot store the addresses of a name, but can store fewer, keeps only those. Returns the notice
+    /// that says so.
+    fn remove_excess_addresses(&self, name: &mut RoutedName, translated: &mut Translated) -> Option<Notice> {
+        let most = self.limits.max_addresses?;
+        invalid_reason(&translated.omissions)?;
+        // Long addresses, and the name's other records, may leave room for only a part of the limit.
+        let candidates = [4, 3, 2, 1].into_iter().filter_map(|quarters| {
+            let limit = most * quarters / 4;
+            let shorter = with_fewer_addresses(name, limit)?;
+            let translated = self.translate(&shorter);
+            invalid_reason(&translated.omissions).is_none().then_some((limit, shorter, translated))
+        });
+        let (limit, shorter, accepted) = candidates.min_by_key(|(_, _, translated)| translated.omissions.len())?;
+        *name = shorter;
+        *translated = accepted;
+        Some(Notice::FewerAddresses(limit))
     }
 
     /// Turns off the target health of a name that may be idle. Returns whether failover roles have become weights,
