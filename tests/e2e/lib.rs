@@ -45,6 +45,7 @@ pub mod peers;
 pub mod postgres;
 pub mod programs;
 pub mod prometheus;
+pub mod providers;
 pub mod recorder;
 pub mod server;
 pub mod sites;

@@ -18,6 +18,7 @@ pub mod proxy;
 pub mod random;
 pub mod route53;
 pub mod watchdog;
+pub mod webhook;
 pub mod zone;
 
 pub use ports::free_address;

@@ -6,11 +6,9 @@ use mcdns_model::Timestamp;
 use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;
+use support::webhook::{Behaviour, Cloud, FakeProvider};
 
-use super::{
-    failures::{publish_www, publisher, zone},
-    fixture::{Behaviour, Cloud, FakeProvider},
-};
+use super::failures::{publish_www, publisher, zone};
 
 async fn start(cloud: Cloud) -> (FakeProvider, PublishedZone) {
     let provider = FakeProvider::start(Behaviour { cloud: Some(cloud), ..Behaviour::default() }).await;

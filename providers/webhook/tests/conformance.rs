@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::fixture::{Behaviour, FakeProvider, Fault};
 use battery::{Subject, Trouble};
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, display_rdata, parse_rdata, parse_rdata_text};
 use mcdns_plan::{Content, ManagerId, RecordSet};
 use mcdns_publish::Publisher;
 use serde_json::{Value, json};
+use support::webhook::{Behaviour, FakeProvider, Fault};
 
 struct WebhookSubject {
     apex: OwnerName,

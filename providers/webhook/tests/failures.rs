@@ -2,13 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::fixture::{Behaviour, FakeProvider, Fault, MEDIA_TYPE};
 use battery::{Wishes, stored_form, wish};
 use mcdns_dns::OwnerName;
 use mcdns_plan::{Change, Group, PlanOptions};
 use mcdns_publish::{Batch, Leadership, Outcome, PublishError, PublishedZone, Publisher, Scope};
 use rstest::rstest;
 use serde_json::{Value, json};
+use support::webhook::{Behaviour, FakeProvider, Fault, MEDIA_TYPE};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,

@@ -9,8 +9,7 @@ use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{PublishedZone, Scope, Step};
 use rstest::rstest;
 use serde_json::json;
-
-use super::fixture::{Behaviour, FakeProvider, Fault};
+use support::webhook::{Behaviour, FakeProvider, Fault};
 
 /// The global name, a region, and an availability zone.
 const LEVELS: [&str; 3] = ["web.shop.f.svc", "web.shop.f.svc.us", "web.shop.f.svc.us1.us"];

@@ -10,8 +10,7 @@ use mcdns_model::steering::{ClusterTarget, Target};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{RoutedName, WantedSource};
 use serde_json::json;
-
-use super::fixture::{Behaviour, FakeProvider};
+use support::webhook::{Behaviour, FakeProvider};
 
 fn apex() -> OwnerName {
     "example.com".parse().expect("a name")

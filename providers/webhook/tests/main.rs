@@ -3,7 +3,6 @@
 mod clouds;
 mod conformance;
 mod failures;
-mod fixture;
 mod flatten;
 mod lease;
 mod proxied;

@@ -9,11 +9,9 @@ use mcdns_plan::{GuardOptions, PlanOptions, to_text};
 use mcdns_publish::{PublishedZone, Scope};
 use rstest::rstest;
 use serde_json::json;
+use support::webhook::{Behaviour, Cloud, FakeProvider};
 
-use super::{
-    failures::publisher,
-    fixture::{Behaviour, Cloud, FakeProvider},
-};
+use super::failures::publisher;
 
 const NOW: Timestamp = Timestamp(0);
 

@@ -3,11 +3,9 @@
 use mcdns_publish::PublishedZone;
 use rstest::rstest;
 use serde_json::{Value, json};
+use support::webhook::{Behaviour, FakeProvider, Fault};
 
-use super::{
-    failures::{publish_www, publisher, zone},
-    fixture::{Behaviour, FakeProvider, Fault},
-};
+use super::failures::{publish_www, publisher, zone};
 
 /// The start of the temporary label, with the hashes of the owner ID `prod` and the name `www.example.com`.
 const TRIAL: &str = "mcdns-trial-6754af96-57563462";

@@ -8,8 +8,7 @@ use mcdns_model::Timestamp;
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions};
 use mcdns_publish::{PublishedZone, Scope};
 use serde_json::{Value, json};
-
-use super::fixture::{Behaviour, FakeProvider};
+use support::webhook::{Behaviour, FakeProvider};
 
 /// Publishes the lines, checks that nothing is left to change, and returns why names are skipped or adapted.
 async fn publish(provider: &FakeProvider, types: &[&str], lines: &[&str]) -> Vec<String> {

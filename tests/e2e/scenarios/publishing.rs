@@ -1,17 +1,20 @@
-//! What records and Domains say of publishers. The publisher here keeps everything in memory; those of other systems have
-//! tests of their own.
+//! What records and Domains say of publishers, and what replicas share about them. Each provider has tests of its own.
 
 use e2e::{
-    World,
+    Mcdns, World,
     api::kinds,
     mcdns::{Wanted, command},
     objects::{SYSTEM, domain, service_record, traffic_policy},
+    providers::Providers,
     server::ADMINISTRATOR,
     until_equal,
 };
 use serde_json::{Value, json};
 
-use crate::common::{GLOBAL, ONE, TWO, galactic};
+use crate::{
+    common::{GLOBAL, ONE, TWO, galactic},
+    holds::until_shared,
+};
 
 /// Publishes the zone.
 pub(crate) fn publishing() -> Value {
@@ -59,6 +62,68 @@ fn a_bulk_loss_is_held_at_the_publisher_told_on_the_domain_and_released_by_its_a
     world.host().patch(kinds::DOMAIN, &domain, "", &annotation);
     world.until_condition(kinds::DOMAIN, &domain, "Published.tries", "True", "Published");
     assert!(metric("mcdns_publish_names") < left);
+}
+
+/// Starts a leader whose publishers hold the deletion of three names. Those alone would be below the limit.
+pub(crate) fn hold_three_deletions(world: &World, providers: &Providers) -> Mcdns {
+    set_texts(world, 15);
+    let mcdns = providers.configure(Wanted::new(world)).start();
+    until_equal("all names are published", &[15; 2], || count_texts(providers));
+    set_texts(world, 10);
+    until_equal("five names are deleted", &[10; 2], || count_texts(providers));
+    set_texts(world, 7);
+    until_publishers_hold(world, &mcdns);
+    mcdns
+}
+
+/// Declares this many names with a TXT record.
+fn set_texts(world: &World, count: usize) {
+    let entry = |number| json!({"dnsName": format!("n{number}.example.com"), "recordType": "TXT", "targets": ["a"]});
+    let object = json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "DNSEndpoint",
+            "metadata": {"name": "many", "namespace": "test"},
+            "spec": {"endpoints": (0..count).map(entry).collect::<Vec<_>>()}});
+    world.host().apply(kinds::DNS_ENDPOINT, &object);
+}
+
+/// Counts the names of [`set_texts`] at each provider.
+fn count_texts(providers: &Providers) -> [usize; 2] {
+    providers.contents().map(|content| {
+        (0..15).filter(|number| !content.resolve(&format!("n{number}.example.com"), "TXT").is_empty()).count()
+    })
+}
+
+/// Waits until both publishers of the leader hold deletions, and the `ConfigMap` says so.
+pub(crate) fn until_publishers_hold(world: &World, leader: &Mcdns) {
+    until_equal("both publishers hold", &2, || publisher_checksums(leader).len());
+    until_shared(world, "example.com at aws");
+    until_shared(world, "example.com at webhook");
+}
+
+fn publisher_checksums(leader: &Mcdns) -> Vec<String> {
+    let (_, listed, _) = command(&["release", "--admin", &leader.admin.to_string()]);
+    listed.lines().filter_map(|line| Some(line.split_once("  publisher: ")?.0.to_owned())).collect()
+}
+
+#[test]
+fn a_leader_without_state_holds_pending_deletions_only_during_a_hold() {
+    let (world, providers) = (galactic(), Providers::start());
+    hold_three_deletions(&world, &providers).stop();
+    let mut second = providers.configure(Wanted::new(&world)).start();
+    until_publishers_hold(&world, &second);
+    assert_eq!(count_texts(&providers), [10; 2]);
+
+    for checksum in publisher_checksums(&second) {
+        let (succeeded, _, stderr) = command(&["release", &checksum, "--admin", &second.admin.to_string()]);
+        assert!(succeeded, "{stderr}");
+    }
+    until_equal("the ConfigMap has no hold", &json!(""), || {
+        let holds = world.host().read(kinds::CONFIG_MAP, &format!("{SYSTEM}/mcdns-holds")).expect("a ConfigMap");
+        holds["data"]["summary"].clone()
+    });
+    second.stop();
+    set_texts(&world, 6);
+    let _third = providers.configure(Wanted::new(&world)).start();
+    until_equal("a later deletion is applied", &[6; 2], || count_texts(&providers));
 }
 
 #[test]

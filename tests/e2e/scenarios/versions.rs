@@ -4,10 +4,17 @@
 //! release has to be built, `cargo xtask e2e` without arguments leaves these tests out and says so.
 
 mod linked;
+mod providers;
 
-use std::{path::Path, thread, time::Duration};
+use std::{
+    fmt::Debug,
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
+    path::Path,
+    thread,
+    time::Duration,
+};
 
-use e2e::{Mcdns, World, api::kinds, dns, mcdns::Wanted, programs, wait_for};
+use e2e::{Mcdns, World, api::kinds, dns, dnssec, mcdns::Wanted, programs, wait_for};
 
 use crate::{
     common::{ENDPOINTS, FIRST, GLOBAL, ONE, SECOND, TWO, galactic},
@@ -89,10 +96,16 @@ fn both_serve(first: &Mcdns, second: &Mcdns, address: &str) {
 /// Waits until nothing was written for a while, which never comes where two correct each other.
 #[track_caller]
 fn until_quiet(world: &World) {
+    until_unchanged(|| written(world));
+}
+
+/// Waits until `versions` returns the same for a while.
+#[track_caller]
+fn until_unchanged<T: PartialEq + Debug>(versions: impl Fn() -> T) {
     wait_for("nothing is written any more", || {
-        let before = written(world);
+        let before = versions();
         thread::sleep(QUIET);
-        let after = written(world);
+        let after = versions();
         if before == after { Ok(()) } else { Err(format!("{before:#?}\n{after:#?}")) }
     });
 }
@@ -102,4 +115,25 @@ fn written(world: &World) -> Vec<String> {
     let kinds = [kinds::DOMAIN, kinds::SERVICE_RECORD, kinds::DNS_ENDPOINT, kinds::SECRET];
     let objects = kinds.into_iter().flat_map(|kind| world.host().list(kind).expect("a list"));
     objects.map(|object| format!("{} {}", object["metadata"]["uid"], object["metadata"]["resourceVersion"])).collect()
+}
+
+/// Fails on NXDOMAIN or NODATA. Returns `None` if the server gives no answer or an error, as it may while it is down or
+/// starting.
+fn ask_if_serving(server: SocketAddr, name: &str) -> Result<Option<dnssec::Response>, String> {
+    let mut buffer = [0; 4096];
+    let mut exchange = || {
+        // A connected socket fails at once while the server is down, so the first answers after its start are checked.
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+        socket.connect(server)?;
+        socket.set_read_timeout(Some(Duration::from_secs(1)))?;
+        socket.send(&dnssec::query(1, name))?;
+        socket.recv(&mut buffer)
+    };
+    let Ok(length) = exchange() else { return Ok(None) };
+    let response = dnssec::read(&buffer[..length], name)?;
+    match &*response.answer.code {
+        "SERVFAIL" | "REFUSED" => Ok(None),
+        "NOERROR" if !response.answer.data.is_empty() => Ok(Some(response)),
+        _ => Err(format!("{name} at {server}: {response:?}")),
+    }
 }

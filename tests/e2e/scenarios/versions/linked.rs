@@ -1,11 +1,6 @@
 //! Two linked sites with a signed zone and publishers are upgraded and rolled back, one site at a time.
 
-use std::{
-    fs,
-    net::{Ipv4Addr, SocketAddr, UdpSocket},
-    path::Path,
-    time::Duration,
-};
+use std::{fs, net::SocketAddr, path::Path};
 
 use e2e::{
     api::kinds,
@@ -19,6 +14,7 @@ use e2e::{
 };
 use serde_json::{Value, json};
 
+use super::ask_if_serving;
 use crate::site_proofs::monitor::Monitor;
 
 const APEX: &str = "example.com";
@@ -46,7 +42,7 @@ fn sites_exchange_changes_and_deny_no_name_during_an_upgrade_and_a_rollback() {
     let (mark, names) = (destinations.mark(), sites.servers().map(service_name).collect::<Vec<_>>());
     let monitors = ["ohio", "tokyo"].map(|site| {
         let (server, names) = (sites[site].mcdns.server, names.clone());
-        Monitor::start(move || names.iter().try_for_each(|name| check_not_denied(server, name)))
+        Monitor::start(move || names.iter().try_for_each(|name| check_signed(server, name)))
     });
     // In this order, each version is the coordinator once while the other site runs the other version.
     for (stage, (site, program)) in (2..).zip([("ohio", &new), ("tokyo", &new), ("ohio", &old), ("tokyo", &old)]) {
@@ -203,22 +199,10 @@ fn exchange_changes(sites: &Sites, destinations: &Destinations, stage: u8) {
     }
 }
 
-/// Fails on NXDOMAIN, NODATA or an unsigned answer. A server that is down or starting may give no answer or an error.
-fn check_not_denied(server: SocketAddr, name: &str) -> Result<(), String> {
-    let mut buffer = [0; 4096];
-    let mut exchange = || {
-        // A connected socket fails at once while the server is down, so the first answers after its start are checked.
-        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
-        socket.connect(server)?;
-        socket.set_read_timeout(Some(Duration::from_secs(1)))?;
-        socket.send(&dnssec::query(1, name))?;
-        socket.recv(&mut buffer)
-    };
-    let Ok(length) = exchange() else { return Ok(()) };
-    let response = dnssec::read(&buffer[..length], name)?;
-    match &*response.answer.code {
-        "SERVFAIL" | "REFUSED" => Ok(()),
-        "NOERROR" if !response.answer.data.is_empty() && !response.signers.is_empty() => Ok(()),
-        _ => Err(format!("{name} at {server}: {response:?}")),
+/// Fails on NXDOMAIN, NODATA or an unsigned answer.
+fn check_signed(server: SocketAddr, name: &str) -> Result<(), String> {
+    match ask_if_serving(server, name)? {
+        Some(response) if response.signers.is_empty() => Err(format!("{name} at {server}: {response:?}")),
+        _ => Ok(()),
     }
 }

@@ -7,6 +7,8 @@
 //!
 //! If a [`Cloud`] is set, writes instead behave like those of that cloud's provider in external-dns 0.21.
 
+#![allow(clippy::missing_panics_doc, reason = "tests fail by panicking")]
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -25,14 +27,14 @@ use serde_json::{Map, Value, json};
 use tokio::net::TcpListener;
 
 /// The media type of the webhook protocol.
-pub(crate) const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
+pub const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
 /// Name, type, identifier.
 type SetKey = (String, String, String);
 
 /// The way in which one call fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
     /// Nothing is done; 503.
     Fails,
     /// The call takes effect, but the connection closes without a response.
@@ -45,7 +47,7 @@ pub(crate) enum Fault {
 
 /// A provider that makes each change of a call separately, the deletions first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Cloud {
+pub enum Cloud {
     /// Overwrites whole sets, stores only the first TXT value, and answers 204 even if a write fails.
     Azure,
     /// Writes single records, and answers 500 if one of them fails.
@@ -54,27 +56,28 @@ pub(crate) enum Cloud {
 
 /// How a provider behaves.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Behaviour {
+pub struct Behaviour {
     /// Refuses with 500 and an empty body, like the built-in server of external-dns, instead of 400 with a reason.
-    pub(crate) hides_errors: bool,
+    pub hides_errors: bool,
     /// Raises TTLs to 120 s and adds a property in `/adjustendpoints`.
-    pub(crate) adjusts: bool,
+    pub adjusts: bool,
     /// Keeps the deletions of a call that it refuses.
-    pub(crate) deletes_first: bool,
-    pub(crate) cloud: Option<Cloud>,
+    pub deletes_first: bool,
+    /// Writes like this cloud's provider.
+    pub cloud: Option<Cloud>,
     /// Sets `cloudflare/proxied` to this value in `/adjustendpoints`, and removes the TTL of a proxied set. Like
     /// Cloudflare, it stores a missing TTL as 1.
-    pub(crate) proxied: Option<bool>,
+    pub proxied: Option<bool>,
 }
 
 /// A handle to the running provider.
-#[derive(Clone)]
-pub(crate) struct FakeProvider {
-    pub(crate) address: SocketAddr,
+#[derive(Debug, Clone)]
+pub struct FakeProvider {
+    address: SocketAddr,
     inner: Arc<Mutex<Inner>>,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Inner {
     behaviour: Behaviour,
     /// The endpoints as they were written. Each is in an `Arc`, because every change copies the map.
@@ -100,7 +103,8 @@ struct Inner {
 }
 
 impl FakeProvider {
-    pub(crate) async fn start(behaviour: Behaviour) -> Self {
+    /// Listens on loopback, in a task of the current runtime.
+    pub async fn start(behaviour: Behaviour) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
         let inner = Inner { behaviour, filter: json!({}), ..Inner::default() };
@@ -110,21 +114,25 @@ impl FakeProvider {
         provider
     }
 
-    pub(crate) fn url(&self) -> String {
+    /// The value of a publisher's `url` setting.
+    pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    pub(crate) fn set_filter(&self, filter: Value) {
+    /// Sets the domain filter that `GET /` returns.
+    pub fn set_filter(&self, filter: Value) {
         self.lock().filter = filter;
     }
 
-    pub(crate) fn fail(&self, calls: usize, fault: Fault) {
+    /// Makes one call fail, after this many others.
+    pub fn fail(&self, calls: usize, fault: Fault) {
         let mut inner = self.lock();
         let at = inner.calls + calls;
         inner.faults.insert(at, fault);
     }
 
-    pub(crate) fn set_refused(&self, name: &str, refused: bool) {
+    /// Refuses or accepts a name or a target.
+    pub fn set_refused(&self, name: &str, refused: bool) {
         let mut inner = self.lock();
         if refused {
             inner.refused.insert(name.to_owned());
@@ -133,49 +141,55 @@ impl FakeProvider {
         }
     }
 
-    pub(crate) fn set_unavailable(&self, unavailable: bool) {
+    /// Makes all writes fail, or none.
+    pub fn set_unavailable(&self, unavailable: bool) {
         self.set_outage(0..if unavailable { usize::MAX } else { 0 });
     }
 
     /// Makes these writes fail, counted from now.
-    pub(crate) fn set_outage(&self, outage: Range<usize>) {
+    pub fn set_outage(&self, outage: Range<usize>) {
         let mut inner = self.lock();
         (inner.writes, inner.outage) = (0, outage);
     }
 
-    pub(crate) fn has_recovered(&self) -> bool {
+    /// Whether the writes of the outage are over.
+    pub fn has_recovered(&self) -> bool {
         let inner = self.lock();
         inner.writes >= inner.outage.end
     }
 
-    pub(crate) fn set_truncates(&self, truncates: bool) {
+    /// Stores only the first target of each endpoint.
+    pub fn set_truncates(&self, truncates: bool) {
         self.lock().truncates = truncates;
     }
 
-    pub(crate) fn set_splits(&self, splits: bool) {
+    /// Lists each record as an endpoint of its own.
+    pub fn set_splits(&self, splits: bool) {
         self.lock().splits = splits;
     }
 
-    pub(crate) fn ignore_type(&self, record_type: &str) {
+    /// Drops the changes of this type without an error.
+    pub fn ignore_type(&self, record_type: &str) {
         record_type.clone_into(&mut self.lock().ignored_type);
     }
 
-    pub(crate) fn calls(&self) -> usize {
+    /// The number of calls so far.
+    pub fn calls(&self) -> usize {
         self.lock().calls
     }
 
     /// Bodies of the changes that were made.
-    pub(crate) fn log(&self) -> Vec<Value> {
+    pub fn log(&self) -> Vec<Value> {
         self.lock().log.clone()
     }
 
     /// All stored endpoints.
-    pub(crate) fn store(&self) -> Vec<Value> {
+    pub fn store(&self) -> Vec<Value> {
         self.lock().store.values().map(|endpoint| Value::clone(endpoint)).collect()
     }
 
     /// Stores an endpoint as another writer would.
-    pub(crate) fn put(&self, endpoint: Value) {
+    pub fn put(&self, endpoint: Value) {
         self.lock().store.insert(set_key(&endpoint), endpoint.into());
     }
 
