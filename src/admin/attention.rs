@@ -122,12 +122,17 @@ pub(crate) fn of_operations(
         let (path, key) = if is_cluster { ("/ui/cluster", "name") } else { ("/ui/names", "cluster") };
         Attention::new(Severity::Info, &Topic::Members, message, link(path, &[(key, pool)]))
     };
-    let cordons = clusters.iter().filter(|cluster| cluster.cordoned).map(|cluster| {
+    let cordons = clusters.iter().filter(|cluster| cluster.cordoned || cluster.cordon_overridden).map(|cluster| {
         let reason = cluster.cordon_reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
         let mut findings = problems.iter().filter(|one| one.code == FindingCode::ClusterCordoned);
         let finding = findings.find(|one| one.key().is_some_and(|key| *key.name == *cluster.name));
         let help = finding.and_then(|one| one.help.clone());
-        Attention { help, ..note(&cluster.name, format!("cluster {} is cordoned{reason}", cluster.name)) }
+        let extent = match (cluster.cordon_overridden, cluster.cordoned) {
+            (false, _) => "",
+            (true, true) => " at this replica",
+            (true, false) => ", but not at this replica",
+        };
+        Attention { help, ..note(&cluster.name, format!("cluster {} is cordoned{extent}{reason}", cluster.name)) }
     });
     let drains = drains.iter().map(|drain| {
         let result = if drain.is_drained() { format!("; {}", drain.message) } else { String::new() };

@@ -129,8 +129,7 @@ pub(crate) async fn set(
         at_host(host.check_orders(std::slice::from_ref(&order))).await?;
         at_host(host.orders().submit(&site, &[order])).await?;
     }
-    // An opposite cordon state at this replica overrides the annotation until the host reports the cluster again. That
-    // does not happen if the write changed nothing in the host, so the local state is changed too.
+    // An opposite request to this replica would outlast a write that has changed nothing in the host.
     if local == Some(!cordoned) {
         at_replica(&admin, cluster.clone(), cordoned).await?;
     }
@@ -164,10 +163,10 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
 
 /// Describes a cordon or an uncordon at this replica. `persistent` means that it survives a restart.
 fn local_message(cluster: &str, cordoned: bool, persistent: bool, names: usize) -> String {
-    let restart = if persistent { "also after a restart" } else { "or until a restart" };
+    let restart = if persistent { "also after a restart" } else { "or a restart" };
     format!(
-        "{cluster} {} at this replica: {} changed; this overrides the annotation until the host reports its \
-         KubeFedCluster again, {restart}",
+        "{cluster} {} at this replica: {} changed; this lasts until the opposite command or a change of the \
+         cordon annotation, {restart}",
         state_phrase(cordoned),
         plural(names, "name")
     )
@@ -185,9 +184,9 @@ mod tests {
     fn the_message_says_when_a_local_cordon_ends() {
         assert_eq!(
             local_message("c1", false, false, 3),
-            "c1 is not cordoned at this replica: 3 names changed; this overrides the annotation until the host reports \
-             its KubeFedCluster again, or until a restart"
+            "c1 is not cordoned at this replica: 3 names changed; this lasts until the opposite command or a change of \
+             the cordon annotation, or a restart"
         );
-        assert!(local_message("c1", true, true, 1).ends_with(" again, also after a restart"));
+        assert!(local_message("c1", true, true, 1).ends_with(" annotation, also after a restart"));
     }
 }

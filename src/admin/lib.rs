@@ -87,6 +87,7 @@ pub use findings::ReportedFinding;
 pub use impact::{PARTLY_DOWN, state_label};
 pub use metrics::Metrics;
 pub use paging::Page;
+pub use pools::ClusterSummary;
 pub use scope::Scope;
 pub use selector::Selector;
 pub use site_metrics::collect_sites;

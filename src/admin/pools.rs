@@ -43,6 +43,9 @@ pub struct ClusterSummary {
     pub check: Option<MemberCheck>,
     /// Whether it is cordoned, in the host or at this replica.
     pub cordoned: bool,
+    /// Whether `cordoned` comes from a request to this replica, which overrides the annotation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cordon_overridden: bool,
     /// The reason that was given for its cordon.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cordon_reason: Option<String>,
@@ -248,6 +251,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
             unready_since: None,
             check: MemberCheck::of(cluster),
             cordoned: cluster.cordoned,
+            cordon_overridden: state.engine().facts().asked_cordons().contains_key(name),
             cordon_reason: cordon::reason(name, cluster, state.sites()),
             region: cluster.locality.region.as_deref().map(str::to_owned),
             availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),

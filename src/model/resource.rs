@@ -17,9 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterFact, ClusterName, DomainFact, DomainRules, EndpointEntry, EndpointsFact, HostAddressesFact,
-    IngressRecordFact, LoadBalancerItem, NodeFact, ObjectKey, Origin, PlacementFact, ResourceKind, Restored, Scope,
+    IngressRecordFact, LoadBalancerItem, NodeFact, ObjectKey, Origin, PlacementFact, ResourceKind, Restored,
     ServiceRecordFact, Timestamp,
-    collections::CollectBTree as _,
     discovery::{
         FlomeshFact, GatewayObject, ImportedSlice, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses,
         RouterObject, ServiceFact, SliceFact,
@@ -205,12 +204,9 @@ pub struct Observation {
     pub object: Option<Arc<Object>>,
 }
 
-/// What the host reports about clusters and CRDs. Observations alone cannot say this, because a source that probes the
-/// members also observes a cluster after a probe.
+/// What the host reports about deleted clusters and CRDs, which observations alone cannot say.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct InventoryReport {
-    /// The clusters whose entries were just read, because they changed or because the host is reachable again.
-    pub reported: BTreeSet<ClusterName>,
     /// The clusters that are no longer watched, because their entries were deleted. Their objects are not reported as
     /// deleted: they are removed with the cluster, and stay while its deletion is held.
     pub unwatched: BTreeSet<ClusterName>,
@@ -333,14 +329,5 @@ impl From<Restored> for Observation {
         let ObjectKey { kind, namespace, name, .. } = &restored.key;
         let key = ObjectKey::host(ResourceKind::Restored, namespace, &format!("{kind:?}/{name}"));
         Self::new(key, Resource::Restored(restored.into()))
-    }
-}
-
-impl InventoryReport {
-    /// The report of a source that observes clusters only by reading their entries.
-    pub fn of(observations: &[Observation]) -> Self {
-        let keys = observations.iter().map(|one| &one.key);
-        let clusters = keys.filter(|key| key.scope == Scope::Host && key.kind == ResourceKind::Cluster);
-        Self { reported: clusters.map(|key| key.name.clone()).collect_btree(), ..Self::default() }
     }
 }

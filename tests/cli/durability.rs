@@ -80,8 +80,6 @@ fn an_acknowledged_cordon_survives_a_kill() {
     let program = fixture.start();
     assert_eq!(request(program.admin, CORDON, "", "").0, 200);
     program.kill();
-    // A readable directory would report the cluster again, which ends a local cordon.
-    fs::rename(fixture.scratch.path("federation"), fixture.scratch.path("away")).expect("renamed");
     assert!(fixture.start().page(FINDINGS).1.contains("cluster-cordoned"));
 }
 

@@ -213,7 +213,7 @@ fn who_reaches_an_open_admin_port_over_the_network_looks_and_changes_nothing() {
 }
 
 #[test]
-fn a_replica_that_was_asked_keeps_the_cordon_over_a_restart_until_the_host_speaks() {
+fn a_replica_that_was_asked_keeps_the_cordon_until_the_annotation_changes() {
     let scratch = Scratch::new();
     let federation = scratch.copy_of(DEMO);
     let state = scratch.path("state");
@@ -243,18 +243,22 @@ fn a_replica_that_was_asked_keeps_the_cordon_over_a_restart_until_the_host_speak
     assert_eq!(addresses(&program), everything);
     run(&["cordon", "ohio-1", "--admin", &program.admin.to_string()]).expect_code(0);
     assert_eq!(addresses(&program), without);
-    // It is back, and its KubeFedCluster has no annotation.
-    fs::rename(&away, &federation).expect("renamed");
-    until_equal("the host has the last word", &everything, || addresses(&program));
-    run(&["cordon", "ohio-1", "--admin", &program.admin.to_string()]).expect_code(0);
-    assert_eq!(addresses(&program), without);
-    edit(&clusters_file(&federation), "labels: {provider: eks}", "labels: {provider: eks, tier: edge}");
-    until_equal("the host speaks of it again", &everything, || addresses(&program));
-    run(&["cordon", "ohio-1", "--admin", &program.admin.to_string()]).expect_code(0);
+    // It is back, and its KubeFedCluster has a new label, but no annotation.
     program.stop();
-    edit(&clusters_file(&federation), "tier: edge", "tier: core");
+    fs::rename(&away, &federation).expect("renamed");
+    edit(&clusters_file(&federation), "labels: {provider: eks}", "labels: {provider: eks, tier: edge}");
     let program = Program::run_with_state(&federation, &state);
-    assert_eq!(addresses(&program), everything);
+    assert_eq!(addresses(&program), without);
+    let status = run(&["status", "--admin", &program.admin.to_string()]).stdout;
+    assert!(status.contains("cluster ohio-1 is cordoned at this replica"), "{status}");
+
+    let annotated = "name: ohio-1\n  annotations: {mcdns.io/cordon: upgrade}\n";
+    edit(&clusters_file(&federation), "name: ohio-1\n", annotated);
+    until_equal("the annotation takes over", &false, || {
+        program.page("/api/v1/clusters").1.contains("cordonOverridden")
+    });
+    edit(&clusters_file(&federation), annotated, "name: ohio-1\n");
+    until_equal("the cordon ends with the annotation", &everything, || addresses(&program));
 }
 
 #[test]

@@ -150,8 +150,7 @@ pub struct Unjoin {
 /// Exclude a cluster from all DNS answers, regardless of its health, until `uncordon`.
 ///
 /// Writes the annotation mcdns.io/cordon on the KubeFedCluster, which every replica reads. Use --admin while the host
-/// cluster is not writable: a local cordon overrides the annotation on one replica until the host reports the
-/// KubeFedCluster again.
+/// cluster is not writable: a local cordon applies to one replica until `uncordon`, or until the annotation changes.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = CORDON_EXAMPLES)]
 pub struct Cordon {

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::BodyExt as _;
 use hyper_util::rt::TokioIo;
-use mcdns_admin::{ApiError, Page, STATED_USER_HEADER};
+use mcdns_admin::{ApiError, ClusterSummary, Page, STATED_USER_HEADER};
 use mcdns_control::replicas::{self, Replica};
 use mcdns_model::{bounded, check::OneLine};
 use mcdns_sources::listener::{Stream, Tokens};
@@ -36,7 +36,8 @@ pub(super) type Query<'a> = &'a [(&'a str, Option<String>)];
 
 /// The admin port of one server.
 pub(super) struct AdminPort {
-    runtime: Runtime,
+    /// Shared by the ports that use one Kubernetes client.
+    runtime: Arc<Runtime>,
     route: Route,
     token: Option<HeaderValue>,
 }
@@ -51,7 +52,7 @@ impl AdminPort {
     pub(super) fn at(admin: Option<&str>, settings: &Settings) -> Result<Self> {
         let url = parse_url(&admin.map_or_else(|| settings.admin.value.to_string(), str::to_owned))?;
         let tls = (url.scheme_str() == Some("https")).then(|| connector(settings)).transpose()?;
-        Self::new(Route::Direct { url, tls }, single_thread_runtime()?, settings)
+        Self::new(Route::Direct { url, tls }, single_thread_runtime()?.into(), settings)
     }
 
     /// Uses a replica in the host cluster, through a port forward.
@@ -62,7 +63,21 @@ impl AdminPort {
         let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
         let replica =
             runtime.block_on(reachable_replica(&client, &namespace, &settings.kubernetes.lease_name.value))?;
-        Self::new(Route::Forwarded(replica.into()), runtime, settings)
+        Self::new(Route::Forwarded(replica.into()), runtime.into(), settings)
+    }
+
+    /// Returns the ports of all running replicas in the host cluster, whether or not they answer.
+    pub(super) fn of_all_replicas(host: &Host, settings: &Settings) -> Result<Vec<Self>> {
+        let runtime = Arc::new(single_thread_runtime()?);
+        let client = runtime.block_on(kube_clients::host(host, settings, ""))?;
+        let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
+        let replicas =
+            match runtime.block_on(replicas::find(&client, &namespace, &settings.kubernetes.lease_name.value)) {
+                Err(replicas::ReplicaError::NotFound) => Vec::new(),
+                found => found?,
+            };
+        let port = |replica: Replica| Self::new(Route::Forwarded(replica.into()), Arc::clone(&runtime), settings);
+        replicas.into_iter().map(port).collect()
     }
 
     /// Uses a replica if the arguments name a host cluster, and otherwise behaves like [`AdminPort::at`].
@@ -104,7 +119,7 @@ impl AdminPort {
         Ok(None)
     }
 
-    fn new(route: Route, runtime: Runtime, settings: &Settings) -> Result<Self> {
+    fn new(route: Route, runtime: Arc<Runtime>, settings: &Settings) -> Result<Self> {
         let read = |path: &std::path::PathBuf| {
             Tokens::read_named(path).map_err(|why| anyhow!("admin.clientTokenFile {} {why}", path.display()))
         };
@@ -137,6 +152,11 @@ impl AdminPort {
         let help = "name the admin port of mcdns with --admin ADDR:PORT, or a host cluster with --context";
         let text = format!("unexpected response ({status}) from {}, which is not mcdns\n  help: {help}", self.route);
         Err(ApiUnavailable(text).into())
+    }
+
+    /// Returns the clusters as this server sees them. The timeout is short, because callers ask every replica in turn.
+    pub(super) fn clusters(&self) -> Result<Vec<ClusterSummary>> {
+        self.request(Method::GET, "clusters", &[], CONNECT_TIMEOUT)
     }
 
     /// Reads all pages of a list below `/api/v1/`.

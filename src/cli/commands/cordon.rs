@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, bail};
 use http::Method;
-use mcdns_admin::cordon::CordonResponse;
+use mcdns_admin::{ClusterSummary, cordon::CordonResponse};
 use mcdns_control::{
     cordon,
     join::ControlError,
@@ -39,7 +39,9 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
         return preview(&arguments.cluster, true, choice);
     }
     if let Some(admin) = &arguments.admin {
-        return at_replica(admin, &arguments.cluster, Method::POST, settings, output);
+        let response = at_replica(&AdminPort::at(Some(admin), settings)?, &arguments.cluster, true)?;
+        output.say(&response.text(&arguments.cluster));
+        return Ok(Outcome::Fine);
     }
     let reason = arguments.reason.as_deref().unwrap_or_default();
     // This must precede the cordon, which removes the cluster's targets from the record statuses that are read here.
@@ -52,6 +54,7 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
         }
         Some(_) => format!("{} was already cordoned", arguments.cluster),
     });
+    end_opposite_requests(&ask_replicas(&arguments.cluster, choice), true, output);
     let warning = match emptied {
         Ok((names, views)) => mcdns_admin::cordon::warning(&arguments.cluster, &names, &views),
         Err(error) => Some(format!("warning: cannot tell which names lose their last cluster: {error:#}")),
@@ -70,7 +73,9 @@ pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output
         return preview(&arguments.cluster, false, choice);
     }
     if let Some(admin) = &arguments.admin {
-        return at_replica(admin, &arguments.cluster, Method::DELETE, settings, output);
+        let response = at_replica(&AdminPort::at(Some(admin), settings)?, &arguments.cluster, false)?;
+        output.say(&response.text(&arguments.cluster));
+        return Ok(Outcome::Fine);
     }
     let before = at_host(&arguments.host, &arguments.cluster, None, settings, output)?;
     output.say(&match before.as_deref() {
@@ -78,6 +83,7 @@ pub(super) fn uncordon(arguments: &Uncordon, settings: &Settings, output: Output
         Some("true" | "") => format!("{} is no longer cordoned", arguments.cluster),
         Some(reason) => format!("{} is no longer cordoned; the reason was: {}", arguments.cluster, OneLine(reason)),
     });
+    end_opposite_requests(&ask_replicas(&arguments.cluster, choice), false, output);
     Ok(Outcome::Fine)
 }
 
@@ -142,11 +148,48 @@ fn at_host(
     })
 }
 
-fn at_replica(admin: &str, cluster: &str, method: Method, settings: &Settings, output: Output) -> Result<Outcome> {
+/// Returns each replica that answers, with its view of a cluster. The host is already updated, so a failure is a note.
+fn ask_replicas(cluster: &str, choice: ServerChoice<'_>) -> Vec<(AdminPort, ClusterSummary)> {
+    let note = |whose: &str, error: anyhow::Error| {
+        let error = error.to_string();
+        let cause = error.lines().next().unwrap_or_default();
+        choice.output.say(&format!("note: an earlier command with --admin may still apply at {whose}: {cause}"));
+    };
+    let ports = AdminPort::of_all_replicas(choice.host, choice.settings).unwrap_or_else(|error| {
+        note("a replica", error);
+        Vec::new()
+    });
+    let mut replicas = Vec::new();
+    for port in ports {
+        match port.clusters() {
+            Ok(clusters) => {
+                let found = clusters.into_iter().find(|summary| summary.name == cluster);
+                replicas.extend(found.map(|summary| (port, summary)));
+            }
+            Err(error) => note(&port.describe(), error),
+        }
+    }
+    replicas
+}
+
+/// Ends the requests to single replicas that contradict the command. They outlast one that changes no annotation.
+fn end_opposite_requests(replicas: &[(AdminPort, ClusterSummary)], is_cordon: bool, output: Output) {
+    let request = if is_cordon { "uncordon" } else { "cordon" };
+    for (port, cluster) in replicas {
+        if !cluster.cordon_overridden || cluster.cordoned == is_cordon {
+            continue;
+        }
+        let replica = port.describe();
+        output.say(&match at_replica(port, &cluster.name, is_cordon) {
+            Ok(_) => format!("the local {request} at {replica} has ended"),
+            Err(error) => format!("warning: the local {request} at {replica} still applies: {error}"),
+        });
+    }
+}
+
+fn at_replica(port: &AdminPort, cluster: &str, is_cordon: bool) -> Result<CordonResponse> {
+    let method = if is_cordon { Method::POST } else { Method::DELETE };
     let route = format!("clusters/{}/cordon", escape(cluster));
     let scope = [("scope", Some("replica".to_owned()))];
-    let response: CordonResponse =
-        AdminPort::at(Some(admin), settings)?.request(method, &route, &scope, SHORT_TIMEOUT)?;
-    output.say(&response.text(cluster));
-    Ok(Outcome::Fine)
+    port.request(method, &route, &scope, SHORT_TIMEOUT)
 }

@@ -73,7 +73,7 @@ impl Engine {
         self.apply(&[], &InventoryReport::default(), now)
     }
 
-    /// Cordons or uncordons a cluster, whatever its annotation says, until the host reports the KubeFedCluster again.
+    /// Cordons or uncordons a cluster at this server, until the opposite request or a change of its cordon annotation.
     pub fn request_cordon(&mut self, cluster: &ClusterName, cordoned: bool, now: Option<Timestamp>) -> Update {
         self.facts.request_cordon(cluster, cordoned);
         let what = if cordoned { "cordon" } else { "uncordon" };

@@ -15,8 +15,6 @@
 //! Deadlines are in wall-clock time, because they are compared with conditions and survive a restart. If that clock is
 //! set back, every deadline moves with it, so that no wait gets longer.
 
-use std::collections::BTreeSet;
-
 use mcdns_model::{
     ClusterName, InventoryReport, Observation, Timestamp,
     collections::{CollectBTree as _, SortedSet},
@@ -33,14 +31,11 @@ use crate::{
 impl Engine {
     /// Applies observations and returns what changed; an empty slice only lets time pass. Without a clock (`now` is
     /// none), every grace period counts as over.
-    ///
-    /// Every observed cluster counts as freshly read from the object that lists it, such as its KubeFedCluster. That
-    /// ends a cordon from the admin port; [`Engine::apply`] lets the caller say which clusters were read.
     pub fn load(&mut self, observations: &[Observation], now: Option<Timestamp>) -> Update {
-        self.apply(observations, &InventoryReport::of(observations), now)
+        self.apply(observations, &InventoryReport::default(), now)
     }
 
-    /// Like [`Engine::load`], for a source that also observes clusters by probing them.
+    /// Like [`Engine::load`], for a source that also knows why objects have vanished.
     pub fn apply(&mut self, observations: &[Observation], report: &InventoryReport, now: Option<Timestamp>) -> Update {
         let is_set_back = self.set_clock(now);
         let is_first = !std::mem::replace(&mut self.started, true);
@@ -59,8 +54,7 @@ impl Engine {
 
         // Clusters are examined only if one may have changed, so that a change of endpoints costs the same however
         // many clusters there are.
-        let clusters_touched = self.overrule_cordons(report)
-            || is_set_back
+        let clusters_touched = is_set_back
             || self.facts.is_grace_over()
             || touched.iter().any(|touched| matches!(touched, Touched::Cluster(_)));
         let (clusters, levels_changed) =
@@ -139,15 +133,6 @@ impl Engine {
         };
         self.facts.set_held_domains(held);
         true
-    }
-
-    /// Drops the cordons from the admin port for the clusters that were just read from the host, unless their deletion
-    /// is held. Returns whether there were any.
-    fn overrule_cordons(&mut self, report: &InventoryReport) -> bool {
-        let requested = self.facts.asked_cordons().keys().filter(|cluster| report.reported.contains(*cluster));
-        let overruled: BTreeSet<_> =
-            requested.filter(|cluster| !self.guard().is_cluster_held(cluster)).cloned().collect_btree();
-        self.facts.overrule_cordons(|cluster| overruled.contains(cluster))
     }
 
     /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of

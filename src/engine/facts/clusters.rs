@@ -55,8 +55,8 @@ pub(crate) struct Clusters {
     pub(crate) first_unready: SortedMap<ClusterName, Timestamp>,
     /// The last known localities of unready clusters that no longer report one.
     pub(crate) last_localities: SortedMap<ClusterName, Locality>,
-    /// The cordons (true) and uncordons that were requested at this replica. They override the annotation until the
-    /// KubeFedCluster is read again.
+    /// The cordons (true) and uncordons that were requested at this replica. Each differs from the order or
+    /// the annotation that it overrides.
     pub(crate) asked_cordons: BTreeMap<ClusterName, bool>,
     /// Cordons (true) and uncordons from linked sites. They also override the annotation.
     pub(crate) ordered_cordons: BTreeMap<ClusterName, bool>,
@@ -144,8 +144,7 @@ impl Clusters {
                     last_localities.insert(name.clone(), last.clone());
                 }
             }
-            let cordoned =
-                self.asked_cordons.get(name).or(self.ordered_cordons.get(name)).copied().unwrap_or(cluster.cordoned);
+            let cordoned = self.review_cordon(name, cluster);
             let previous_check = self.states.get(name).and_then(|state| state.check.as_ref());
             let check = cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check));
             let at = ReadinessAt { readiness, first_unready, now, grace_seconds: options.grace_seconds };
@@ -162,6 +161,8 @@ impl Clusters {
             states.insert(name.clone(), state);
         }
         self.first_unready.retain(|name, _| states.contains_key(name));
+        // A request ends when its cluster leaves, but waits for one that has not been read since the restart.
+        self.asked_cordons.retain(|name, _| states.contains_key(name) || !self.states.contains_key(name));
         let changed = changed(&self.states, &states);
         let levels = levels(&states);
         let levels_changed = levels != *self.levels;

@@ -1,23 +1,21 @@
 //! Cordons: clusters that an operator has taken out of all answers.
 //!
 //! ```text
-//!   annotation mcdns.io/cordon on the KubeFedCluster ────────────────────► cordoned or not
-//!   request to this replica (admin port) ─ until the host reports again ─►      ▲ overrides it
+//!   request to this replica (admin port) ─ overrides ─► order of a linked site ─ overrides ─► annotation
 //! ```
 //!
-//! The annotation counts for all replicas. A request to one replica is for times when the host cannot be written to: it
-//! applies to that replica only, also after a restart, until the host reports the KubeFedCluster again. From then on
-//! the annotation counts, whatever it says, because the host is where all replicas agree. What a replica learns about a
-//! cluster from its own probes is not a report of the host.
+//! The annotation `mcdns.io/cordon` on the KubeFedCluster counts for all replicas. A request to one replica is for times
+//! when the host cannot be written to. It applies to that replica only, also after a restart, and is kept only while it
+//! overrides something. It therefore ends with the opposite request, or when the annotation or the order changes.
 //!
 //! A cordon applies at once, without a grace period or last known targets. The deletion guard does not apply either,
 //! because a cordon deletes no objects.
 
 use std::collections::BTreeMap;
 
-use mcdns_model::{ClusterName, NamespacedName, Resource};
+use mcdns_model::{ClusterFact, ClusterName, NamespacedName, Resource};
 
-use super::Facts;
+use super::{Facts, clusters::Clusters};
 use crate::store::Touched;
 
 /// Annotation of a KubeFedCluster that takes it out of all answers; its value is the reason, and `false` means no
@@ -25,7 +23,7 @@ use crate::store::Touched;
 pub const CORDON_ANNOTATION: &str = "mcdns.io/cordon";
 
 impl Facts {
-    /// Returns the cordons (true) and uncordons requested at this replica that the host has not overridden yet. The
+    /// Returns the cordons (true) and uncordons requested at this replica that are still in force. The
     /// caller saves them across a restart.
     pub fn asked_cordons(&self) -> &BTreeMap<ClusterName, bool> {
         &self.clusters.asked_cordons
@@ -38,8 +36,8 @@ impl Facts {
         let old = std::mem::replace(&mut clusters.ordered_cordons, ordered);
         let new = &clusters.ordered_cordons;
         for name in old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name)) {
-            // This host never reports another site's cluster, so only a linked site can override a local request.
-            if clusters.states.get(name).is_some_and(|state| state.site.is_some()) {
+            // At a restart, the saved orders arrive before the clusters, and are no newer than the requests.
+            if new.contains_key(name) && clusters.states.contains_key(name) {
                 clusters.asked_cordons.remove(name);
             }
             self.staged.insert(Touched::Cluster(name.clone()));
@@ -69,9 +67,18 @@ impl Facts {
     pub(crate) fn request_cordon(&mut self, cluster: &ClusterName, cordoned: bool) {
         self.clusters.asked_cordons.insert(cluster.clone(), cordoned);
     }
+}
 
-    /// Drops the requests for which the host's annotation applies again. Returns whether there were any.
-    pub(crate) fn overrule_cordons(&mut self, is_overruled: impl Fn(&ClusterName) -> bool) -> bool {
-        self.clusters.asked_cordons.extract_if(.., |cluster, _| is_overruled(cluster)).count() > 0
+impl Clusters {
+    /// Returns whether a cluster is cordoned, given its current inventory entry. Drops a request that has ended.
+    pub(super) fn review_cordon(&mut self, name: &ClusterName, entry: &ClusterFact) -> bool {
+        let shared = self.ordered_cordons.get(name).copied().unwrap_or(entry.cordoned);
+        // Neither the saved state nor a report has the reason, so a missing one is no change.
+        let previous_reason = self.states.get(name).and_then(|state| state.fact().cordon_reason.as_ref());
+        let has_new_reason = previous_reason.zip(entry.cordon_reason.as_ref()).is_some_and(|(old, new)| old != new);
+        if has_new_reason || self.asked_cordons.get(name) == Some(&shared) {
+            self.asked_cordons.remove(name);
+        }
+        self.asked_cordons.get(name).copied().unwrap_or(shared)
     }
 }

@@ -175,11 +175,6 @@ impl Guard {
 }
 
 impl GuardReader<'_> {
-    /// Whether a KubeFedCluster is deleted and still in effect.
-    pub(crate) fn is_cluster_held(&self, cluster: &ClusterName) -> bool {
-        self.holds.is_cluster_held(cluster, &self.facts.options().system_namespace)
-    }
-
     /// The thresholds in force.
     pub fn deletion_guard(&self) -> DeletionGuard {
         self.holds.transient.thresholds

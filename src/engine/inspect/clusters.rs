@@ -129,9 +129,11 @@ impl Inspector<'_> {
     }
 
     fn cordoned_finding(&self, name: &ClusterName, state: &ClusterState) -> Option<Finding> {
-        let help = match self.facts.clusters().asked_cordons.get(name) {
-            _ if !state.cordoned => return None,
+        let request = self.facts.asked_cordons().get(name);
+        let help = match request {
+            Some(false) => return Some(overridden_cordon(name)),
             Some(true) => format!("to undo that, at each replica: `mcdns uncordon {name} --admin ADDR:PORT`"),
+            None if !state.cordoned => return None,
             _ if state.is_from_file() || state.fact().inventory.is_some() => {
                 "to undo that, remove the annotation mcdns.io/cordon".to_owned()
             }
@@ -140,8 +142,9 @@ impl Inspector<'_> {
         let exception = self.facts.cluster_set().map(|options| {
             format!(", except for names in {} that have a ClusterSetIP or no other exporter", options.zone)
         });
+        let place = if request.is_some() { " at this replica" } else { "" };
         let mut message =
-            format!("the cluster is cordoned and excluded from all answers{}", exception.unwrap_or_default());
+            format!("the cluster is cordoned{place} and excluded from all answers{}", exception.unwrap_or_default());
         message.extend(
             state.fact().cordon_reason.as_deref().map(|reason| format!("; the reason is: {}", shorten(reason))),
         );
@@ -174,6 +177,12 @@ impl ClusterState {
     pub fn is_from_file(&self) -> bool {
         self.object.origin.is_some()
     }
+}
+
+fn overridden_cordon(name: &str) -> Finding {
+    let finding = Finding::new(FindingCode::ClusterCordoned, "the cluster is cordoned, but not at this replica");
+    let help = format!("to undo that, at each replica: `mcdns cordon {name} --admin ADDR:PORT`");
+    finding.field("metadata.annotations[mcdns.io/cordon]").help(help)
 }
 
 /// Reports a check that would not tell a lost cluster from a healthy one.

@@ -10,8 +10,8 @@ use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc, time::Dur
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
-    ClusterFact, ClusterName, Condition, ConditionStatus, InventoryReport, ObjectKey, Observation, RecordId, Resource,
-    ResourceKind, Scope,
+    ClusterFact, ClusterName, Condition, ConditionStatus, ObjectKey, Observation, RecordId, Resource, ResourceKind,
+    Scope,
     check::suggestion,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     health::Health,
@@ -113,7 +113,7 @@ impl Simulator {
         times: &ReadinessTimes,
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
-        self.observe(&[]);
+        self.0.load(&[], None);
         let mut pools = PoolAddresses::new();
         for inspector in self.0.served() {
             for (pool, is_up) in
@@ -147,7 +147,7 @@ impl Simulator {
             });
         let unready: Vec<_> = unready.collect();
         self.0.simulate_failed_checks(&failed);
-        self.observe(&unready);
+        self.0.load(&unready, None);
         self.set_failing(&failing(&failed));
         let is_lost =
             |after: &AnsweringPools| !after.iter().any(|((pool, _), is_healthy)| *is_healthy && !failed.contains(pool));
@@ -170,7 +170,7 @@ impl Simulator {
 
     /// Removes drains of a cluster.
     fn undrain(&mut self, cluster: &ClusterName, names: &[Arc<str>], inspect: &mut dyn FnMut(&Engine)) -> Simulation {
-        self.observe(&[]);
+        self.0.load(&[], None);
         inspect(&self.0);
         let before = self.answers();
         for name in names {
@@ -181,7 +181,7 @@ impl Simulator {
 
     /// Cordons or uncordons a cluster.
     fn cordon(&mut self, cluster: &ClusterName, cordoned: bool, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
-        self.observe(&[]);
+        self.0.load(&[], None);
         inspect(&self.0);
         let before = self.answers();
         self.0.request_cordon(cluster, cordoned, None);
@@ -200,14 +200,8 @@ impl Simulator {
 
     fn remove_drain(&mut self, name: &Arc<str>) {
         let key = ObjectKey::host(ResourceKind::Drain, &self.0.facts().options().system_namespace, name);
-        self.observe(&[Observation { key, object: None }]);
+        self.0.load(&[Observation { key, object: None }], None);
         self.0.set_local_drain(name, None, None);
-    }
-
-    /// Applies changes of objects without counting any cluster as freshly read from the host, which would end its
-    /// cordon from the admin port.
-    fn observe(&mut self, observations: &[Observation]) {
-        self.0.apply(observations, &InventoryReport::default(), None);
     }
 
     /// Gives every probe a result, which takes precedence over what a leader has published.

@@ -1,15 +1,13 @@
 //! A cordoned cluster is out of all answers at once, and back at once.
 
-use std::sync::Arc;
-
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, InventoryReport, Observation, RecordKind, Resource, ResourceKind,
-    ServiceRecordFact, Timestamp,
+    ClusterFact, Condition, ConditionStatus, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
+    Timestamp,
 };
 use rstest::rstest;
 
 use crate::federation::{
-    Federation, base_objects, cluster, cluster_at, domain, ingress_record, items, lines, member, member_object,
+    Federation, base_objects, cluster, cluster_at, domain, gone, ingress_record, items, lines, member, member_object,
     service_record,
 };
 
@@ -160,49 +158,80 @@ fn explain_says_which_cluster_is_cordoned() {
     assert_eq!(federation.message(RecordKind::Service, "Ready"), "every cluster with a usable target is cordoned");
 }
 
-#[test]
-fn a_local_cordon_lasts_until_the_cluster_is_read_from_the_host() {
+/// The Ready cluster c2 with a cordon annotation.
+fn annotated(reason: &str) -> Observation {
+    let object = cordoned("c2", "eu/eu1", ConditionStatus::True).object.expect("an object");
+    let Resource::Cluster(fact) = object.resource.clone() else { unreachable!() };
+    cluster("c2", ClusterFact { cordon_reason: Some(reason.into()), ..*fact })
+}
+
+fn plain() -> Observation {
+    cluster_at("c2", "eu/eu1", ConditionStatus::True)
+}
+
+fn serves_c2(federation: &Federation) -> bool {
+    federation.rrsets_at("nginx.test.galactic.svc.example.com") == ["A 10.20.30.1 10.20.30.2"]
+}
+
+/// A federation in which this replica was asked for the opposite of what c2's annotation says.
+fn overridden(is_cordon: bool) -> Federation {
     let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
-    let everything = federation.served();
-    let c2: Arc<str> = "c2".into();
-    let update = federation.engine.request_cordon(&c2, true, None);
-    assert_eq!((update.changes.len(), update.reason().as_str()), (3, "cordon of c2 at the admin port"));
-    let without = federation.served();
-    assert!(without.contains(&lines("P.example.com 180 A 10.20.30.1")[0]), "{without:?}");
-    // Changes in members and of other clusters do not end the cordon.
-    federation.load(vec![member("c2"), cluster_at("c1", "us/us1", ConditionStatus::True)]);
-    assert_eq!(federation.served(), without);
-    assert_eq!(federation.engine.facts().asked_cordons().len(), 1);
-    // Nor do failures of this replica's own probes of the cluster.
-    let unready = cluster_at("c2", "eu/eu1", ConditionStatus::False);
-    federation.engine.apply(&[unready], &InventoryReport::default(), None);
-    assert_eq!(federation.served(), without);
-    assert_eq!(federation.engine.facts().asked_cordons().len(), 1);
-    // Once the KubeFedCluster is read again, its annotation applies, even if the object is unchanged.
-    federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::True)]);
-    assert_eq!(federation.served(), everything);
-    assert!(federation.engine.facts().asked_cordons().is_empty());
+    federation.load(vec![if is_cordon { plain() } else { annotated("upgrade") }]);
+    federation.engine.request_cordon(&"c2".into(), is_cordon, None);
+    assert_eq!(serves_c2(&federation), !is_cordon);
+    federation
 }
 
 #[test]
-fn a_replica_can_be_asked_to_take_an_annotated_cluster_back_and_knows_it_after_a_restart() {
-    let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
-    let everything = federation.served();
-    let annotated = cordoned("c2", "eu/eu1", ConditionStatus::True);
-    federation.load(vec![annotated.clone()]);
-    federation.engine.request_cordon(&"c2".into(), false, None);
-    assert_eq!(federation.served(), everything);
-    let asked = federation.engine.facts().asked_cordons().clone();
-    let mut later = Federation::of(BOTH).service_record(ServiceRecordFact::default());
-    later.load(vec![annotated.clone()]);
-    assert_ne!(later.served(), everything);
+fn a_local_cordon_outlasts_other_changes_of_its_cluster() {
+    let mut federation = overridden(true);
+    for observation in [member("c2"), cluster_at("c2", "eu/eu1", ConditionStatus::False), plain(), plain()] {
+        federation.load(vec![observation]);
+        assert!(!serves_c2(&federation));
+    }
+    assert!(federation.report().contains("the cluster is cordoned at this replica"), "{}", federation.report());
+}
+
+#[test]
+fn a_local_uncordon_outlasts_a_restart_that_forgets_the_reason() {
     let mut restarted = Federation::default();
-    restarted.engine.preset_cordons(asked);
+    restarted.engine.preset_cordons(overridden(false).engine.facts().asked_cordons().clone());
     let mut saved = base_objects(BOTH);
-    saved.retain(|object| object.key != annotated.key);
-    saved.extend([annotated, service_record("test", "nginx", ServiceRecordFact::default())]);
-    restarted.engine.apply(&saved, &InventoryReport::default(), None);
-    assert_eq!(restarted.served(), everything);
+    saved.retain(|object| object.key != plain().key);
+    saved.push(cordoned("c2", "eu/eu1", ConditionStatus::True));
+    saved.push(service_record("test", "nginx", ServiceRecordFact::default()));
+    restarted.load(saved);
+    restarted.load(vec![annotated("upgrade")]);
+    assert!(serves_c2(&restarted));
+    assert!(restarted.report().contains("cordoned, but not at this replica"), "{}", restarted.report());
+}
+
+#[rstest]
+fn the_opposite_request_leaves_nothing_behind(#[values(true, false)] is_cordon: bool) {
+    let mut federation = overridden(is_cordon);
+    federation.engine.request_cordon(&"c2".into(), !is_cordon, None);
+    assert_eq!(serves_c2(&federation), is_cordon);
+    assert!(federation.engine.facts().asked_cordons().is_empty());
+}
+
+#[rstest]
+#[case::added_and_removed(true, vec![annotated("lost"), plain()])]
+#[case::removed_and_added(false, vec![plain(), annotated("upgrade")])]
+#[case::new_reason(false, vec![annotated("lost")])]
+fn a_changed_annotation_ends_a_local_request(#[case] is_cordon: bool, #[case] edits: Vec<Observation>) {
+    let mut federation = overridden(is_cordon);
+    for edit in edits {
+        federation.load(vec![edit]);
+    }
+    assert_eq!(serves_c2(&federation), is_cordon);
+}
+
+#[test]
+fn a_local_cordon_ends_when_its_cluster_leaves() {
+    let mut federation = overridden(true);
+    federation.load(vec![gone(plain().key)]);
+    federation.load(vec![plain()]);
+    assert!(serves_c2(&federation));
 }
 
 #[test]

@@ -371,7 +371,7 @@ fn key_of(cluster: &str) -> ObjectKey {
 /// Deletes KubeFedClusters, and stops watching their members.
 fn remove_clusters(federation: &mut Federation, names: &BTreeSet<ClusterName>) {
     let observations: Vec<Observation> = names.iter().map(|name| gone(key_of(name))).collect();
-    let report = InventoryReport { reported: names.clone(), unwatched: names.clone(), ..InventoryReport::default() };
+    let report = InventoryReport { unwatched: names.clone(), ..InventoryReport::default() };
     federation.engine.apply(&observations, &report, None);
 }
 
@@ -399,11 +399,7 @@ fn clusters_that_leave_one_after_another_are_held_when_none_is_left() {
     let at = |seconds: i64| Some(Timestamp(seconds * 1000));
     for (seconds, name) in (100..).zip(&names) {
         federation.now = at(seconds);
-        let report = InventoryReport {
-            reported: [name.clone()].into(),
-            unwatched: [name.clone()].into(),
-            ..InventoryReport::default()
-        };
+        let report = InventoryReport { unwatched: [name.clone()].into(), ..InventoryReport::default() };
         federation.engine.apply(&[gone(key_of(name))], &report, federation.now);
         assert_eq!(federation.served().len(), 12, "{name}");
         assert_eq!(federation.findings().contains(&"held".to_owned()), seconds == 111, "{name}");

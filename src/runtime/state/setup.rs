@@ -4,10 +4,7 @@ use std::sync::Arc;
 
 use mcdns_catalog::{Catalog, read_note};
 use mcdns_engine::{DeletionGuard, Engine, FailbackRole};
-use mcdns_model::{
-    InventoryReport, Observation, ResourceKind, Timestamp, collections::SortedMap, hold::PublisherHolds,
-    site::SiteOptions,
-};
+use mcdns_model::{Observation, Timestamp, collections::SortedMap, hold::PublisherHolds, site::SiteOptions};
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::Sites;
 use mcdns_state::HistoryLimits;
@@ -76,9 +73,6 @@ impl State {
         let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
         let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
         let defers = syncs && is_new;
-        let recovered = state.iter().flat_map(|(_, recovered)| &recovered.objects);
-        let clusters: SortedMap<_, _> =
-            recovered.filter(|(key, _)| key.kind == ResourceKind::Cluster).cloned().collect();
         let deferred_options = defers.then(|| engine.options.clone());
         engine.options = withhold_zones(engine.options, defers);
         let mut this = Self {
@@ -139,18 +133,9 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if has_federation {
-            // A cordon that was set at this replica ends when the cluster's own object, such as its KubeFedCluster, is
-            // reported anew in an `InventoryReport`. A cluster that equals its saved copy must therefore not count as
-            // reported.
-            let mut report = InventoryReport::of(&first);
-            for Observation { key, object } in &first {
-                if clusters.get(key).zip(object.as_ref()).is_some_and(|(old, new)| old.resource == new.resource) {
-                    report.reported.remove(&key.name);
-                }
-            }
             this.substitute();
             site_rounds::prepare_step(&mut this.sites, &mut this.engine, &mut first, now);
-            this.compute(now, &mut commit, |engine| engine.apply(&first, &report, Some(now)));
+            this.compute(now, &mut commit, |engine| engine.load(&first, Some(now)));
         }
         this.advance(now, &mut commit);
         this.collect_traffic(now, &mut commit);
@@ -180,9 +165,7 @@ impl State {
             site_rounds::stage(&mut self.engine, changes);
         }
         if !objects.is_empty() {
-            // The inventory report is empty, because saved clusters that counted as newly reported would lose their
-            // cordons.
-            self.compute(now, commit, |engine| engine.apply(&objects, &InventoryReport::default(), Some(now)));
+            self.compute(now, commit, |engine| engine.load(&objects, Some(now)));
         }
     }
 }

@@ -215,13 +215,6 @@ impl Aggregator {
             }
             Message::Settled(from) => self.watch_settled(&from),
             Message::Missing(from) => self.kind_missing(&from),
-            Message::Recovered(from) => {
-                // The engine then drops the cordons that an operator set directly on this replica while the host was
-                // unreachable.
-                if self.host.is_watch_of_clusters(&from) {
-                    self.pending.inventory.reported.extend(self.inventory.names().cloned());
-                }
-            }
             Message::RenewHealth(done) => self.members.renew_health(done, &mut self.pending),
             Message::HealthRenewed(from) => {
                 let name = self.members.sender_of(&from).map(|(name, _)| name);
@@ -386,7 +379,7 @@ impl Aggregator {
         }
         self.members.start_or_update(name, spec, self.inventory.fact(name), &mut self.pending);
         if let Some(member) = self.members.get_mut(name) {
-            self.health.record_probe_time(name, member, spec.probed, &mut self.pending);
+            self.health.record_probe_time(name, member, spec.probed);
         }
     }
 

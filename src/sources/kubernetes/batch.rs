@@ -25,11 +25,8 @@ pub struct KubernetesBatch {
     /// The health status to write to each member's KubeFedCluster. Empty while another controller writes it. When
     /// another controller takes over, each member is listed once with `None`.
     pub verdicts: Vec<(ClusterName, Option<Verdict>)>,
-    /// The members whose registration, such as a KubeFedCluster, was just read from the host, and those that are no
-    /// longer watched.
-    ///
-    /// `observations` shows neither: a local health probe also changes a cluster there, and the objects of a removed
-    /// cluster are not listed as deleted.
+    /// The members that are no longer watched, whose objects `observations` does not list as deleted, and the objects
+    /// that vanished with their CRD.
     pub inventory: InventoryReport,
     /// Whether each discovery kind in each cluster is current, stale or unread. `None` if unchanged, or if the site
     /// report is not watched.

@@ -600,11 +600,6 @@ impl<S: Sink> Reader<'_, S> {
         if !self.sink.flush().await {
             return false;
         }
-        if position.send_recovered {
-            let Some(permit) = self.sender.reserve().await else { return false };
-            permit.send(Message::Recovered(self.sender.id()));
-            position.send_recovered = false;
-        }
         if position.send_settled {
             let Some(permit) = self.sender.reserve().await else { return false };
             permit.send(Message::Settled(self.sender.id()));

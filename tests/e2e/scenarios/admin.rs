@@ -105,13 +105,11 @@ fn all_replicas_follow_a_cordon_and_a_drain_and_the_caller_is_logged() {
 #[test]
 fn the_replica_scope_leaves_the_host_unchanged_and_is_the_default_of_a_host_only_replica() {
     let world = galactic();
-    // Without probes nothing writes to a KubeFedCluster, which would end a local cordon.
-    let health = json!({"sources": {"kubernetes": {"health": {"period": "10m"}}}});
-    let leader = Wanted::new(&world).settings(&health).start();
+    let leader = Wanted::new(&world).start();
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     Manifests::of_chart_with(&["hostReader.create=true"]).install(world.host());
     let reader = world.kubeconfig("host", &world.host().token(&format!("{SYSTEM}/mcdns-reader"), 3600));
-    let follower = Wanted::new(&world).settings(&health).start();
+    let follower = Wanted::new(&world).start();
     let edge = Wanted::new(&world).kubeconfig(&reader).argument("--host-only").start();
     for (mcdns, query) in [(&follower, "?scope=replica"), (&edge, "")] {
         mcdns.until_data(GLOBAL, &[ONE, TWO]);
@@ -189,6 +187,33 @@ fn commands_reach_a_replica_through_the_api_server() {
     assert!(lines.take(100).any(|line| line == "event: change"));
     assert_ne!(annotation(&world), Value::Null);
     assert_eq!(dashboard.ended(), None, "{}", mcdns.log());
+}
+
+#[test]
+fn status_shows_the_local_requests_of_any_replica_and_the_opposite_command_ends_them() {
+    let world = galactic();
+    let replicas = [Mcdns::start(&world), Mcdns::start(&world)];
+    let kubelet = Kubelet::start(&world);
+    let kubeconfig = world.kubeconfig("host", ADMINISTRATOR);
+    for (name, replica) in ["mcdns-0", "mcdns-1"].into_iter().zip(&replicas) {
+        kubelet.run(&pod(name), replica.admin, &json!({}));
+        replica.until_data(GLOBAL, &[ONE, TWO]);
+    }
+    let second = &replicas[1];
+    let at_replica = format!("{CORDON}?scope=replica");
+    expect(200, second, "POST", &at_replica, None);
+    assert_contains(&run(0, &kubeconfig, "status").0, &["Pod mcdns-1 has a local cordon of c2"]);
+    assert_contains(&run(0, &kubeconfig, "uncordon c2").1, &["the local cordon at Pod mcdns-1 has ended"]);
+    second.until_data(GLOBAL, &[ONE, TWO]);
+
+    run(0, &kubeconfig, "cordon c2");
+    second.until_data(GLOBAL, &[ONE]);
+    expect(200, second, "DELETE", &at_replica, None);
+    second.until_data(GLOBAL, &[ONE, TWO]);
+    assert_contains(&run(0, &kubeconfig, "status").0, &["Pod mcdns-1 has a local uncordon of c2"]);
+    run(0, &kubeconfig, "cordon c2");
+    second.until_data(GLOBAL, &[ONE]);
+    assert!(!run(0, &kubeconfig, "status").0.contains("local cordons"));
 }
 
 #[test]

@@ -154,9 +154,7 @@ fn the_only_real_domain_is_held_beside_an_ignored_one() {
 #[test]
 fn a_cordon_at_the_admin_port_reaches_the_host_and_the_last_one_lists_its_names() {
     let world = galactic();
-    // Without probes nothing writes to a KubeFedCluster, which would end the cordon.
-    let health = json!({"sources": {"kubernetes": {"health": {"period": "10m"}}}});
-    let mcdns = Wanted::new(&world).settings(&health).start();
+    let mcdns = Wanted::new(&world).start();
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     for cluster in ["c1", "c2"] {
         world.until_cluster(cluster, "Ready", "True", "ClusterReady");

@@ -301,7 +301,9 @@ fn with_the_host_down_a_cluster_is_cordoned_through_a_replica() {
     run(&["cordon", "c1", "--admin", &mcdns.admin.to_string()]);
     mcdns.until_data(GLOBAL, &[TWO]);
     world.host_server().revive();
-    // What the host says counts again as soon as it says it.
+    world.until_condition(kinds::SERVICE_RECORD, "test/nginx", "Degraded", "True", "ClusterCordoned");
+    mcdns.until_data(GLOBAL, &[TWO]);
+    run(&["uncordon", "c1", "--admin", &mcdns.admin.to_string()]);
     mcdns.until_data(GLOBAL, &[ONE, TWO]);
 }
 

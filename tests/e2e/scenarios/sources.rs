@@ -44,9 +44,7 @@ fn a_directory_is_served_beside_the_host_and_neither_removes_the_other() {
 #[test]
 fn a_cordon_at_the_admin_port_reaches_the_status_writer() {
     let world = galactic();
-    // A write to the KubeFedCluster would end the local cordon.
-    let health = json!({"sources": {"kubernetes": {"health": {"mode": "observe"}}}});
-    let mcdns = Wanted::new(&world).settings(&health).start();
+    let mcdns = Wanted::new(&world).start();
     world.until_endpoints("test/service-nginx", &ENDPOINTS);
     let (succeeded, _, errors) = command(&["cordon", "c2", "--admin", &mcdns.admin.to_string()]);
     assert!(succeeded, "{errors}");

@@ -1,9 +1,9 @@
-//! Collects the checklist of `mcdns status`. The command itself checks the Pods, CRDs and leader in the host cluster,
-//! and gets the other checks from a server's *overview* (`/api/v1/overview`).
+//! Collects the checklist of `mcdns status`. The command itself checks the Pods, CRDs, leader and local cordons in the
+//! host cluster, and gets the other checks from a server's *overview* (`/api/v1/overview`).
 
 use anyhow::Result;
 use http::Method;
-use mcdns_admin::overview::Overview;
+use mcdns_admin::{ClusterSummary, overview::Overview};
 use mcdns_control::{installation, replicas::ReplicaError};
 use mcdns_model::check::checklist::{Check, HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict};
 
@@ -117,6 +117,7 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
         problem.help = flags.complete_kubectl(&problem.help);
     }
     if let Ok((_, overview)) = &mut server {
+        checks.extend(local_cordons(choice));
         if let Some(links) =
             overview.checks.iter_mut().find(|check| check.name == "links" && !overview.sites.is_empty())
         {
@@ -139,6 +140,26 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
         checks.push(check);
     }
     Ok(Report { checks, server, is_installed, skipped: None })
+}
+
+/// Returns a check with a warning for each cordon or uncordon that applies to a single replica, if there are any.
+fn local_cordons(choice: ServerChoice<'_>) -> Option<Check> {
+    let flags = choice.flags(None);
+    let mut check = Check::new("local cordons", "");
+    for port in AdminPort::of_all_replicas(choice.host, choice.settings).ok()? {
+        // The check of the Pods reports a replica that is down.
+        let clusters = port.clusters().unwrap_or_default();
+        for ClusterSummary { name, cordoned, .. } in clusters.iter().filter(|cluster| cluster.cordon_overridden) {
+            let (request, opposite) = if *cordoned { ("cordon", "uncordon") } else { ("uncordon", "cordon") };
+            let message =
+                format!("{} has a local {request} of {name}, which overrides the annotation", port.describe());
+            let help = format!(
+                "run `mcdns {request} {name}` to apply it to all replicas, or `mcdns {opposite} {name}` to end it"
+            );
+            check.add(Verdict::Warning, message, flags.complete(&help));
+        }
+    }
+    (check.verdict != Verdict::Ok).then_some(check)
 }
 
 fn leader(ServerChoice { host, settings, .. }: ServerChoice<'_>) -> Option<Vec<Check>> {

@@ -8,6 +8,7 @@
 //! 5. With views, no answer, transfer or publisher has an address of another view.
 //! 6. A server whose answers or provider stay wrong does not have the verdict ok. Every server has it once the faults
 //!    stop, if all sites are linked and their copies agree.
+//! 7. A cordon at one server lasts until the uncordon there, whatever else happens to the cluster.
 //!
 //! The *holder* is the site that has the publishing lease. A server's *verdict* is the overall result of
 //! `mcdns status`. Each server stores a *copy* of every site's report.
@@ -15,6 +16,7 @@
 mod configuration;
 mod deleted_crds;
 mod failback;
+mod local_cordons;
 mod member_checks;
 mod new_pods;
 mod operator;
@@ -88,6 +90,11 @@ enum Step {
     Block(usize),
     Link(usize),
     Unlink(usize),
+    /// A server is asked to cordon a cluster, whose KubeFedCluster is then edited. It restarts, and is asked to uncordon.
+    CordonLocally {
+        server: usize,
+        cluster: usize,
+    },
     Wait(u64),
     Heal,
 }
@@ -112,6 +119,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => site().prop_map(Step::Link),
         2 => site().prop_map(Step::Unlink),
         6 => select(vec![10, 45, SETTLE]).prop_map(Step::Wait),
+        1 => (server(), site()).prop_map(|(server, cluster)| Step::CordonLocally { server, cluster }),
         1 => Just(Step::Heal),
     ]
 }
@@ -208,6 +216,7 @@ impl Federation {
                 world.link(site);
             }
             Step::Unlink(site) => self.unlink(site),
+            Step::CordonLocally { server, cluster } => self.cordon_locally(server, cluster),
             Step::Wait(SETTLE) => self.check_progress(),
             Step::Wait(seconds) => self.wait(seconds),
             Step::Heal => self.heal(),
@@ -284,7 +293,9 @@ impl Federation {
         }
         if site != AGENT && process.server.state.unready_reason().is_none() && self.can_know_links(site) {
             self.check_copies(site);
-            for name in self.established.clone().into_iter().map(|other| SITES[other]) {
+            let cordons = self.state(site).engine().facts().asked_cordons();
+            let names = self.established.iter().map(|other| SITES[*other]);
+            for name in names.filter(|name| !cordons.contains_key(*name)) {
                 assert_ne!(self.query(site, name), Some([].into()), "{} denies {name}", SITES[site]);
             }
         }

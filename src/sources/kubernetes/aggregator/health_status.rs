@@ -85,13 +85,7 @@ impl HealthStatus {
 
     /// Records when the health of a cluster was last written, and by whom. Clocks may be skewed, so a change is dated
     /// by when it was observed.
-    pub(super) fn record_probe_time(
-        &mut self,
-        name: &ClusterName,
-        member: &mut Member,
-        probed: Option<Timestamp>,
-        pending: &mut Pending,
-    ) {
+    pub(super) fn record_probe_time(&mut self, name: &ClusterName, member: &mut Member, probed: Option<Timestamp>) {
         let lifetime = self.lifetime();
         let Some(probed) = probed else {
             member.written = None;
@@ -99,14 +93,7 @@ impl HealthStatus {
         };
         let is_recent = match member.written {
             Some((before, _)) if before == probed => return,
-            Some((_, seen)) => {
-                // A write after a long gap means that the host has recovered. If the host was only hanging, no watch
-                // failed, so there is no other sign.
-                if seen.elapsed() >= lifetime {
-                    pending.inventory.reported.insert(Arc::clone(name));
-                }
-                true
-            }
+            Some(_) => true,
             // There is no earlier value to compare with, so the timestamp is compared with the local clock.
             None => now().0.abs_diff(probed.0) < u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX),
         };

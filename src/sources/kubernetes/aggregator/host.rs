@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use kube::Client;
-use mcdns_model::{Object, ObjectKey, ResourceKind, Scope, collections::SortedMap, report::ListState};
+use mcdns_model::{Object, ObjectKey, Scope, collections::SortedMap, report::ListState};
 use tokio::{sync::watch, task::JoinSet};
 
-use super::{Pending, Sender, SenderId, WatchId, lists::ReportWatch};
+use super::{Pending, Sender, WatchId, lists::ReportWatch};
 use crate::kubernetes::{
     Options,
     cache::{SecretSink, Sink, lock},
@@ -119,12 +119,6 @@ impl Host {
     pub(super) fn is_reported(&self, scope: &Scope) -> bool {
         let report = self.site_report.as_ref().and_then(|watch| watch.latest()?.scopes.get(scope));
         report.is_some_and(|report| report.lists.values().all(|state| *state != ListState::Unread))
-    }
-
-    /// Whether a message comes from the watch of KubeFedClusters.
-    pub(super) fn is_watch_of_clusters(&self, from: &SenderId) -> bool {
-        let watched = from.index().and_then(|index| self.cluster.watches.get(index));
-        from.member.is_none() && watched.is_some_and(|watched| watched.kind == ResourceKind::Cluster)
     }
 
     /// Deletes the saved objects of a watch once it is certain that their CRD was uninstalled.

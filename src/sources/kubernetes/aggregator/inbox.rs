@@ -51,8 +51,6 @@ pub(in crate::kubernetes) enum Message {
     Settled(SenderId),
     /// The API server does not serve the kind. This message can repeat.
     Missing(SenderId),
-    /// A watch has recovered from a failure, and has already sent what it read since.
-    Recovered(SenderId),
     /// The SiteReports have changed.
     Report(Result<Option<Version>, Unusable>),
     /// Secrets with these names have changed.

@@ -141,7 +141,7 @@ impl MemberInventory {
         let mut removed = Vec::new();
         let mut updated = BTreeSet::new();
         for name in self.inventories.refresh() {
-            pending.inventory.reported.insert(Arc::clone(&name));
+            pending.has_progress = true;
             let emitted = self.clusters.remove(&name).and_then(|entry| entry.emitted);
             if let Some((_, object)) = self.inventories.chosen(&name) {
                 self.clusters.insert(Arc::clone(&name), ClusterEntry { object: Arc::clone(object), emitted });

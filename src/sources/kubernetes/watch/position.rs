@@ -57,8 +57,6 @@ pub(super) struct Position {
     pub(super) settled: bool,
     /// Whether a `Settled` message is due after the next flush.
     pub(super) send_settled: bool,
-    /// Whether a `Recovered` message is due after the next flush.
-    pub(super) send_recovered: bool,
 }
 
 /// The next step after an error.
@@ -172,14 +170,13 @@ impl Position {
         }
     }
 
-    /// Records a success, and schedules a `Recovered` message if it follows failures.
+    /// Records a success, and logs it if it follows failures.
     pub(super) fn succeeded(&mut self, cluster: &str, kind: &str) {
         self.failures = 0;
         self.misses = 0;
         self.failed_connections = 0;
         if self.logged.take().is_some() {
             tracing::info!(cluster, kind, "the watch has recovered");
-            self.send_recovered = true;
         }
     }
 }

@@ -297,20 +297,6 @@ async fn a_member_that_only_the_other_controller_reaches_is_unreadable() {
     observer.until("Services are readable again", |observer| !is_unreadable(observer)).await;
 }
 
-#[tokio::test]
-async fn a_health_write_after_a_long_gap_signals_host_recovery() {
-    let federation = Federation::new(&["us"]);
-    federation.host.put(written("True", &from_now(-600)));
-    let mut observer = federation.observe();
-    observer.next().await;
-    federation.host.put(written("True", &from_now(0)));
-    let mut batch = observer.next().await;
-    while batch.standings.is_empty() {
-        batch = observer.next().await;
-    }
-    assert!(batch.inventory.reported.contains("us"), "it ends a local cordon");
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_failed_check_replaces_a_hanging_probe_with_one_that_decides() {
     let mut federation = Federation::new(&["us"]);

@@ -137,7 +137,7 @@ async fn secrets_are_watched_by_name_and_read_one_by_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn host_recovery_ends_local_cordons_but_probes_do_not() {
+async fn a_local_cordon_outlasts_probes_and_the_recovery_of_the_host() {
     let mut federation = Federation::new(&["us"]);
     federation.options.health.period = std::time::Duration::from_millis(50);
     let mut observer = federation.observe();
@@ -169,7 +169,7 @@ async fn host_recovery_ends_local_cordons_but_probes_do_not() {
             report.host.kinds.iter().all(|kind| kind.error.is_none())
         })
         .await;
-    observer.until("the local cordon ends", |observer| observer.engine.facts().asked_cordons().is_empty()).await;
+    assert!(observer.engine.facts().asked_cordons().contains_key(&c), "nor does the host's return");
     assert!(
         observer.objects.keys().all(|key| *key == us),
         "nothing else is repeated: {:?}",
