@@ -3,12 +3,15 @@
 //! A cordon is stored either at this replica alone, or as an annotation on the KubeFedCluster in the host. With linked
 //! sites, that object may be at another site, so the request is also stored as an *order*, which the sites pass on.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{ClusterState, Engine, Update};
-use mcdns_model::check::{OneLine, shorten};
+use mcdns_model::{
+    check::{OneLine, shorten},
+    collections::CollectBTree as _,
+};
 use mcdns_runtime::{Input, now, plural};
 use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
@@ -63,6 +66,34 @@ pub fn warning(cluster: &str, names: &[OwnerName], views: &[String]) -> Option<S
     } else {
         format!("{warning}\n  affected views: {}", OneLine(&views.join(", ")))
     })
+}
+
+/// Returns the other members that appear to be the same cluster, and are not cordoned.
+pub fn uncordoned_twins(engine: &Engine, cluster: &str) -> BTreeSet<String> {
+    let facts = engine.facts();
+    let twins = facts.cluster_state(cluster).into_iter().flat_map(|state| &state.twins);
+    let uncordoned = twins.filter(|twin| facts.cluster_state(twin).is_some_and(|state| !state.cordoned));
+    uncordoned.map(ToString::to_string).collect_btree()
+}
+
+/// Returns the warning that a cordoned cluster keeps its traffic under the names `twins`.
+pub fn twin_warning(cluster: &str, twins: &BTreeSet<String>) -> Option<String> {
+    if twins.is_empty() {
+        return None;
+    }
+    let twins: Vec<&str> = twins.iter().map(String::as_str).collect();
+    Some(format!(
+        "warning: {} is the same cluster as {}, which keeps its traffic; cordon that too, unless it is a restored clone",
+        OneLine(cluster),
+        OneLine(&twins.join(", "))
+    ))
+}
+
+/// Appends the warning about the cluster's other names to the message of a cordon.
+async fn warn_of_twins(admin: &Admin, cluster: String, response: &mut CordonResponse) -> Result<()> {
+    let warning = admin.view(move |state| twin_warning(&cluster, &uncordoned_twins(state.engine(), &cluster))).await?;
+    response.message.extend(warning.map(|warning| format!("; {warning}")));
+    Ok(())
 }
 
 /// Returns the reason that was given for the cordon of a cluster, here or at a linked site.
@@ -134,7 +165,12 @@ pub(crate) async fn set(
         at_replica(&admin, cluster.clone(), cordoned).await?;
     }
     let message = format!("{cluster} {} {reach}", state_phrase(cordoned));
-    Ok(CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new(), emptied_views: Vec::new() })
+    let mut response =
+        CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new(), emptied_views: Vec::new() };
+    if cordoned {
+        warn_of_twins(&admin, cluster, &mut response).await?;
+    }
+    Ok(response)
 }
 
 async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<CordonResponse> {
@@ -156,8 +192,11 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
             emptied_views,
         })
     });
-    let response: CordonResponse = reply.await.unwrap_or_else(|| Err(ApiError::unavailable()))?;
+    let mut response: CordonResponse = reply.await.unwrap_or_else(|| Err(ApiError::unavailable()))?;
     admin.persist(&response.text(&cluster)).await?;
+    if cordoned {
+        warn_of_twins(admin, cluster, &mut response).await?;
+    }
     Ok(response)
 }
 

@@ -1,7 +1,7 @@
 //! Summarises the pools of a federation: the state and traffic share of each cluster, and the share of each external
 //! target.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mcdns_engine::{CheckState, ClusterState};
 use mcdns_model::{
@@ -49,6 +49,9 @@ pub struct ClusterSummary {
     /// The reason that was given for its cordon.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cordon_reason: Option<String>,
+    /// The other members that appear to be the same cluster, and are not cordoned.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub same_as: BTreeSet<String>,
     /// Its region.
     pub region: Option<String>,
     /// Its availability zones.
@@ -253,6 +256,7 @@ fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
             cordoned: cluster.cordoned,
             cordon_overridden: state.engine().facts().asked_cordons().contains_key(name),
             cordon_reason: cordon::reason(name, cluster, state.sites()),
+            same_as: cordon::uncordoned_twins(state.engine(), name),
             region: cluster.locality.region.as_deref().map(str::to_owned),
             availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),
             share: 0.0,

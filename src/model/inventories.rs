@@ -192,7 +192,8 @@ impl Inventories {
 }
 
 fn joined_twice(twin: &str) -> Finding {
-    let message = format!("is the same cluster as {twin}, so cordoning or draining only one withdraws no address");
+    let message =
+        format!("is the same cluster as {twin}, so a cordon of only one withdraws no address, and a drain is blocked");
     let finding = Finding::new(Reason::ClusterJoinedTwice, message).with_severity(Severity::Warning);
     finding.help("remove one of the two members, for example with `mcdns unjoin NAME`")
 }

@@ -262,6 +262,21 @@ fn a_replica_that_was_asked_keeps_the_cordon_until_the_annotation_changes() {
 }
 
 #[test]
+fn a_cordon_names_the_other_member_that_is_the_same_cluster() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of(DEMO);
+    for name in ["name: ohio-1\n", "name: ohio-2\n"] {
+        edit(&clusters_file(&federation), name, &format!("{name}  annotations: {{mcdns.io/in-cluster: 'true'}}\n"));
+    }
+    let program = Program::run_with_state(&federation, &scratch.path("state"));
+    let cordon = |cluster| run(&["cordon", cluster, "--admin", &program.admin.to_string()]).expect_code(0).stderr;
+    let first = cordon("ohio-1");
+    assert!(first.contains("ohio-1 is the same cluster as ohio-2, which keeps its traffic"), "{first}");
+    let second = cordon("ohio-2");
+    assert!(!second.contains("same cluster"), "{second}");
+}
+
+#[test]
 fn the_program_is_a_plugin_of_kubectl_by_its_name() {
     let scratch = Scratch::new();
     let plugin = scratch.path("kubectl-mcdns");

@@ -1,5 +1,7 @@
 //! `mcdns cordon` and `mcdns uncordon`.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, Result, bail};
 use http::Method;
 use mcdns_admin::{ClusterSummary, cordon::CordonResponse};
@@ -9,7 +11,10 @@ use mcdns_control::{
     orders::{Linkage, OrderStore},
 };
 use mcdns_engine::Scenario;
-use mcdns_model::check::{OneLine, suggestion};
+use mcdns_model::{
+    check::{OneLine, suggestion},
+    collections::CollectBTree as _,
+};
 use mcdns_runtime::now;
 
 use super::{
@@ -45,7 +50,7 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
     }
     let reason = arguments.reason.as_deref().unwrap_or_default();
     // This must precede the cordon, which removes the cluster's targets from the record statuses that are read here.
-    let emptied = live::emptied_by_cordon(&arguments.host, &arguments.cluster, settings, output);
+    let effects = live::cordon_effects(&arguments.host, &arguments.cluster, settings, output);
     let before = at_host(&arguments.host, &arguments.cluster, Some(reason), settings, output)?;
     output.say(&match before.as_deref() {
         None | Some("false") => {
@@ -54,12 +59,18 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
         }
         Some(_) => format!("{} was already cordoned", arguments.cluster),
     });
-    end_opposite_requests(&ask_replicas(&arguments.cluster, choice), true, output);
-    let warning = match emptied {
-        Ok((names, views)) => mcdns_admin::cordon::warning(&arguments.cluster, &names, &views),
+    let replicas = ask_replicas(&arguments.cluster, choice);
+    end_opposite_requests(&replicas, true, output);
+    // Only a replica reads the members, and so knows their UIDs.
+    let mut twins: BTreeSet<String> = replicas.into_iter().flat_map(|(_, cluster)| cluster.same_as).collect_btree();
+    let warning = match effects {
+        Ok(effects) => {
+            twins.extend(effects.twins);
+            mcdns_admin::cordon::warning(&arguments.cluster, &effects.emptied_names, &effects.emptied_views)
+        }
         Err(error) => Some(format!("warning: cannot tell which names lose their last cluster: {error:#}")),
     };
-    if let Some(warning) = warning {
+    for warning in warning.into_iter().chain(mcdns_admin::cordon::twin_warning(&arguments.cluster, &twins)) {
         output.say(&warning);
     }
     Ok(Outcome::Fine)

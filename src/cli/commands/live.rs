@@ -237,13 +237,18 @@ fn add_held_objects(engine: &mut Engine, holds: SharedHolds) {
     engine.load(&observations, Some(now()));
 }
 
-/// The names that a cordon of this cluster would leave without addresses, and the views in which it would.
-pub(super) fn emptied_by_cordon(
-    host: &Host,
-    cluster: &str,
-    settings: &Settings,
-    output: Output,
-) -> Result<(Vec<OwnerName>, Vec<String>)> {
+/// What a cordon does that its user may not expect.
+pub(super) struct CordonEffects {
+    /// The names that lose their last address.
+    pub(super) emptied_names: Vec<OwnerName>,
+    /// The views in which they do.
+    pub(super) emptied_views: Vec<String>,
+    /// The other members that the host's objects show to be the same cluster.
+    pub(super) twins: std::collections::BTreeSet<String>,
+}
+
+/// Computes the effects of a cordon from the host's objects.
+pub(super) fn cordon_effects(host: &Host, cluster: &str, settings: &Settings, output: Output) -> Result<CordonEffects> {
     let progress = output.progress("reading the host cluster");
     let read = async { tokio::time::timeout(CORDON_TIMEOUT, read_host(host, settings, None)).await };
     let read = single_thread_runtime()?.block_on(read);
@@ -258,7 +263,8 @@ pub(super) fn emptied_by_cordon(
         output.say("warning: discovered names are not checked, because this command does not read members");
     }
     let update = engine.request_cordon(&cluster.into(), true, Some(now()));
-    Ok(mcdns_admin::cordon::emptied(&engine, &update))
+    let (emptied_names, emptied_views) = mcdns_admin::cordon::emptied(&engine, &update);
+    Ok(CordonEffects { emptied_names, emptied_views, twins: mcdns_admin::cordon::uncordoned_twins(&engine, cluster) })
 }
 
 /// Returns addresses for the host names of load balancers, which may not resolve on this machine.

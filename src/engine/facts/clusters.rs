@@ -43,6 +43,8 @@ pub struct ClusterState {
     pub observed: bool,
     /// The linked site whose data is used for this cluster, if any.
     pub site: Option<SiteName>,
+    /// The other members that appear to be the same cluster. A restored clone does too, so nothing acts on them.
+    pub twins: Vec<ClusterName>,
 }
 
 /// All clusters that the host knows.
@@ -105,6 +107,7 @@ impl ClusterState {
         discriminant(&self.phase) == discriminant(&other.phase)
             && self.locality == other.locality
             && self.observed == other.observed
+            && self.twins == other.twins
             && self.fact().labels == other.fact().labels
             && self.fact().is_under_traffic_control == other.fact().is_under_traffic_control
     }
@@ -157,9 +160,11 @@ impl Clusters {
                 locality,
                 observed: model.is_listed(name, ResourceKind::Member),
                 site: model.reported.remote.clusters.get(name).map(|cluster| cluster.site.clone()),
+                twins: Vec::new(),
             };
             states.insert(name.clone(), state);
         }
+        note_twins(&mut states);
         self.first_unready.retain(|name, _| states.contains_key(name));
         // A request ends when its cluster leaves, but waits for one that has not been read since the restart.
         self.asked_cordons.retain(|name, _| states.contains_key(name) || !self.states.contains_key(name));
@@ -188,6 +193,31 @@ fn phase(cluster: &ClusterFact, readiness: ReadinessAt, check: Option<&ClusterCh
         Some(CheckState::Passing) => readiness.with_passing_check(),
         Some(CheckState::Failing) => readiness.with_failing_check(),
         _ => readiness.without_check(),
+    }
+}
+
+/// Finds the members of one site that have the same UID of `kube-system`, or that are both its host cluster.
+fn note_twins(states: &mut SortedMap<ClusterName, ClusterState>) {
+    #[derive(PartialEq, Eq, PartialOrd, Ord)]
+    enum Identity {
+        Uid(Arc<str>),
+        Host,
+    }
+    let mut groups: SortedMap<_, Vec<ClusterName>> = SortedMap::new();
+    for (name, state) in &*states {
+        let uid = state.fact().identity.clone().map(Identity::Uid);
+        let host = state.fact().is_host.then_some(Identity::Host);
+        for identity in uid.into_iter().chain(host) {
+            groups.entry((state.site.clone(), identity)).or_default().push(name.clone());
+        }
+    }
+    for group in groups.values().filter(|group| group.len() > 1) {
+        for name in group {
+            let Some(state) = states.get_mut(name) else { continue };
+            state.twins.extend(group.iter().filter(|other| *other != name).cloned());
+            state.twins.sort_unstable();
+            state.twins.dedup();
+        }
     }
 }
 

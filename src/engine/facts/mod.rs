@@ -30,6 +30,8 @@ use mcdns_model::{
     traffic::{Location, Policy},
 };
 
+use self::cleared::ClearedStatuses;
+pub(crate) use self::clusters::Clusters;
 pub(crate) use self::imports::ChangedImports;
 pub(crate) use self::unknown::UnknownSummary;
 pub use self::{
@@ -38,7 +40,6 @@ pub use self::{
     cordon::CORDON_ANNOTATION,
     remote::OwnReading,
 };
-use self::{cleared::ClearedStatuses, clusters::Clusters};
 use crate::{
     adapters::Discovery,
     options::{FAILOVER_TTL, Options, Setup},
@@ -209,6 +210,11 @@ impl Facts {
     /// Every cluster that the host knows, by name.
     pub fn cluster_states(&self) -> impl Iterator<Item = (&ClusterName, &ClusterState)> {
         self.clusters.states.iter()
+    }
+
+    /// Returns the cluster of this name.
+    pub fn cluster_state(&self, name: &str) -> Option<&ClusterState> {
+        self.clusters.states.get(name)
     }
 
     /// Returns the object that asks for a record's names: its record object, or the oldest object of its workload.

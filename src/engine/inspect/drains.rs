@@ -57,7 +57,7 @@ impl Inspector<'_> {
         Some(DrainReport {
             spec: state.spec.clone(),
             object: state.object.clone(),
-            conditions: vec![accepted, drained(state, status.as_ref())],
+            conditions: vec![accepted, drained(state, status.as_ref(), &self.twins_of(state))],
             status,
             records: state.records(),
         })
@@ -74,6 +74,12 @@ impl Inspector<'_> {
         // already moved its traffic, or the move would later restart at all sites.
         facts.any_moves |= current.phase.is_withdrawn();
         Some(state.spec.advance(current.observed_generation, Some(current), &facts, now))
+    }
+
+    /// Lists the other members that appear to be the drained cluster.
+    fn twins_of(&self, drain: &DrainState) -> String {
+        let cluster = self.facts.clusters().states.get(&drain.spec.cluster);
+        cluster.map(|cluster| cluster.twins.join(", ")).unwrap_or_default()
     }
 
     /// Returns the findings about all drains.
@@ -100,11 +106,15 @@ impl Inspector<'_> {
                 .map(|(_, finding)| with_undrain_help(finding, &state.spec).with_severity(severity))
                 .collect();
             if matches!(state.phase(), Some(DrainPhase::Paused | DrainPhase::Blocked)) {
-                let finding = Finding::new(Reason::DrainBlocked, drained(state, state.status.as_ref()).message);
-                own.push(finding.help(
+                let message = drained(state, state.status.as_ref(), &self.twins_of(state)).message;
+                let help = if state.is_blocked_by_twin() {
+                    "drain or unjoin the other member too; if it is a restored clone that must keep serving, this drain \
+                     has moved all that it can"
+                } else {
                     "give these names a healthy pool elsewhere, for each address family, each client rule with \
-                     `whenDown: Stay` and each annotated location; a cordon would leave those clients without an address",
-                ));
+                     `whenDown: Stay` and each annotated location; a cordon would leave those clients without an address"
+                };
+                own.push(Finding::new(Reason::DrainBlocked, message).help(help));
             }
             let origin = state.object.as_ref().and_then(|object| object.origin.as_ref());
             let subject = ObjectKey::host(ResourceKind::Drain, namespace, &state.name);
@@ -160,7 +170,7 @@ fn lowering_ttl(state: &DrainState, status: &DrainStatus) -> String {
 }
 
 /// Returns the Drained condition.
-fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition {
+fn drained(state: &DrainState, status: Option<&DrainStatus>, twins: &str) -> RecordCondition {
     let Some(status) = status else {
         return condition("Drained", false, "NotStarted", "the drain has not started".to_owned());
     };
@@ -173,6 +183,9 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>) -> RecordCondition 
         DrainPhase::LoweringTtl => lowering_ttl(state, status),
         DrainPhase::Moving => format!("{} % of the traffic of {cluster} has moved", status.percent),
         DrainPhase::Paused => format!("no destination is healthy, so {cluster} keeps its traffic for {blocked}"),
+        DrainPhase::Blocked if state.is_blocked_by_twin() => {
+            format!("{cluster} is the same cluster as {twins}, so these names keep it: {blocked}")
+        }
         DrainPhase::Blocked => format!("these names have no healthy pool to move to, and keep {cluster}: {blocked}"),
         DrainPhase::Waiting if !awaited.is_empty() => format!("waiting for {awaited}"),
         DrainPhase::Waiting if status.awaits_confirmation() => "waiting for the publishers".to_owned(),

@@ -372,6 +372,9 @@ impl EvaluationAtName<'_> {
                 (_, DrainEffect::Moved) => {
                     format!("drain {name} has moved {} % of the traffic of {cluster}", drain.percent)
                 }
+                (_, DrainEffect::OtherName) => {
+                    format!("drain {name} is blocked, because {cluster} is also a member under another name")
+                }
                 _ if let Some(rule) = &result.blocking_rule => {
                     format!(
                         "drain {name} has no healthy destination in rule {rule}, so {cluster} stays for its clients"

@@ -100,7 +100,7 @@ impl<'a> Evaluator<'a> {
             check: rules.check.clone(),
             failback: self.record_failback(&rules, &general, &by_rule, &verdicts.unprobed, &drains),
             kept_failing: verdicts.kept_failing,
-            drains: drains.results(key, &general, &by_rule, &stranded),
+            drains: drains.results(key, &general, &by_rule, &stranded, self.facts.clusters()),
             drain_ttl: drains.ttl_limit(),
             clusters,
             stranded,

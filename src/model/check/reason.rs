@@ -258,7 +258,7 @@ reasons! {
         DuplicateClusterName = "duplicate-cluster-name",
         /// An Argo CD Secret lists a cluster that is already a member under another name.
         DuplicateCluster = "duplicate-cluster",
-        /// One cluster is a member under two names, so a cordon or a drain of one name withdraws nothing.
+        /// One cluster is a member under two names, so a cordon of one withdraws nothing, and a drain is blocked.
         ClusterJoinedTwice = "cluster-joined-twice",
         /// Two sites give the same name to different clusters.
         ClusterNameTaken = "cluster-name-taken",

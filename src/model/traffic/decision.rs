@@ -122,6 +122,8 @@ pub enum DrainEffect {
     LastPool,
     /// The traffic stays, because the pools that would get it are not healthy.
     DestinationUnhealthy,
+    /// The traffic stays, because the cluster also answers as a member of another name.
+    OtherName,
 }
 
 impl<'a> Decider<'a> {
@@ -168,7 +170,7 @@ impl<'a> Decider<'a> {
 impl DrainEffect {
     /// Whether traffic stays that the drain should move.
     pub fn is_blocked(self) -> bool {
-        matches!(self, Self::LastPool | Self::DestinationUnhealthy)
+        matches!(self, Self::LastPool | Self::DestinationUnhealthy | Self::OtherName)
     }
 }
 

@@ -233,9 +233,8 @@ impl Aggregator {
                 self.sync_members();
             }
             Message::Identity(from, uid) => {
-                let is_site = self.members.context().is_site;
                 let Some((name, member)) = self.members.sender_of(&from) else { return };
-                member.identity = is_site.then(|| uid.as_str().into());
+                member.identity = Some(uid.as_str().into());
                 self.update_cluster(&name);
                 self.inventory.set_uid(&name, uid);
                 self.sync_members();

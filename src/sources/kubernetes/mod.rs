@@ -264,8 +264,8 @@ impl Kubernetes {
         Self { report_reader, ..self }
     }
 
-    /// Also collects the data that linked sites need: each member's `kube-system` UID, and whether its KubeFed-managed
-    /// Services and Ingresses have been listed.
+    /// Also collects the data that linked sites need: whether each member's KubeFed-managed Services and Ingresses
+    /// have been listed.
     pub(crate) fn with_site_facts(self, is_site: bool) -> Self {
         Self { is_site, ..self }
     }

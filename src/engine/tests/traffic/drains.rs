@@ -3,6 +3,7 @@
 mod clock;
 mod remaining;
 mod scope;
+mod twins;
 
 use std::{sync::Arc, time::Duration};
 

@@ -109,8 +109,7 @@ impl RecordEffect {
         names: impl Iterator<Item = &'a OwnerName>,
         remaining: BTreeSet<RemainingAddress>,
     ) -> Self {
-        let is_blocked = matches!(effect, DrainEffect::LastPool | DrainEffect::DestinationUnhealthy);
-        let blocked = if is_blocked { names.map(OwnerName::to_string).collect() } else { Vec::new() };
+        let blocked = if effect.is_blocked() { names.map(OwnerName::to_string).collect() } else { Vec::new() };
         Self { effect, ttl, blocked, remaining }
     }
 }
@@ -139,6 +138,11 @@ impl DrainState {
             blocked: blocked.into_iter().cloned().collect(),
             confirmation: self.confirmation,
         }
+    }
+
+    /// Whether a record keeps the cluster under another member's name.
+    pub(crate) fn is_blocked_by_twin(&self) -> bool {
+        self.effects.values().any(|record| record.effect == DrainEffect::OtherName)
     }
 
     /// Returns the records that the drain covers, each with its TTL before the drain, once for each view.

@@ -11,7 +11,10 @@ use mcdns_model::{
 };
 
 use super::DrainState;
-use crate::traffic::{AudienceResult, evaluation::DrainResult, remaining::remaining_addresses};
+use crate::{
+    facts::Clusters,
+    traffic::{AudienceResult, evaluation::DrainResult, remaining::remaining_addresses},
+};
 
 /// The drains that apply to a record and name one of its pools, in the order in which they take effect.
 pub(crate) struct RecordDrains<'a>(Vec<&'a DrainState>);
@@ -64,12 +67,14 @@ impl<'a> RecordDrains<'a> {
 
     /// Returns what each drain would do if all were complete. A rule with `whenDown: Stay` blocks a drain that would
     /// leave its clients without a healthy pool, and so does a record set for a location that no other set includes.
+    /// A drain is also blocked while its cluster answers under a second name.
     pub(crate) fn results(
         &self,
         key: &RecordId,
         general: &AudienceResult,
         by_rule: &[AudienceResult],
         stranded: &[usize],
+        clusters: &Clusters,
     ) -> Vec<DrainResult> {
         if self.0.is_empty() {
             return Vec::new();
@@ -84,7 +89,11 @@ impl<'a> RecordDrains<'a> {
             let decisive = blocked.or_else(|| effects.find(|(_, effect)| *effect == DrainEffect::Moved));
             let is_drained = |pool: &ClusterName| *pool == drain.spec.cluster;
             let strands_clients = stranded.iter().any(|index| is_drained(&general.pools[*index].name));
+            let twins = clusters.states.get(&drain.spec.cluster).map_or(&[][..], |cluster| &cluster.twins);
+            let mut pools = general.pools.iter().zip(&decisions[0].1.pools);
+            let has_answering_twin = pools.any(|(pool, decided)| twins.contains(&pool.name) && decided.is_in_levels());
             let effect = match decisive {
+                None | Some((_, DrainEffect::Moved)) if has_answering_twin => DrainEffect::OtherName,
                 Some((_, DrainEffect::Moved)) if strands_clients => DrainEffect::LastPool,
                 Some((_, effect)) => effect,
                 None => DrainEffect::Idle,

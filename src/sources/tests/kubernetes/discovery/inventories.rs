@@ -124,6 +124,10 @@ async fn a_cluster_that_was_joined_twice_gets_a_finding() {
     let is_twin = |finding: &mcdns_model::check::Finding| finding.message.contains("the same cluster as ohio-1");
     let report = observer.report("the finding", |report| report.findings.iter().any(is_twin)).await;
     assert_eq!(report.members.len(), 2);
+    let knows_twin = |observer: &crate::harness::Observer| {
+        observer.engine.facts().cluster_state("ohio-1").is_some_and(|state| state.twins == ["ohio-2".into()])
+    };
+    observer.until("the engine knows both names", knows_twin).await;
     federation.host.delete("kubefedclusters", SYSTEM, "ohio-2");
     observer.report("the finding is cleared", |report| !report.findings.iter().any(is_twin)).await;
 }
