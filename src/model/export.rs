@@ -37,6 +37,8 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     pub allows_unready: bool,
     /// False keeps the cluster out of the record, whatever other objects export there.
     pub is_placed: bool,
+    /// Whether it depends on an object that has vanished from its member, and that the deletion guard holds.
+    pub is_held: bool,
     /// TTL in seconds, not yet validated; 0 selects the default.
     pub ttl: i64,
     /// The field that the name comes from, for findings.
@@ -215,6 +217,7 @@ impl Export {
             endpoints,
             allows_unready,
             is_placed,
+            is_held: self.is_held,
             ttl,
             field,
             weight,
@@ -267,6 +270,7 @@ impl<A> Export<A> {
             endpoints: None,
             allows_unready: false,
             is_placed: true,
+            is_held: false,
             ttl: 0,
             field: "metadata.name",
             weight: None,

@@ -91,6 +91,8 @@ pub struct Backend {
     pub endpoints: Option<EndpointCount>,
     /// The Services behind the hosts of an Ingress, as in [`Resource::IngressBackends`].
     pub rules: BTreeMap<String, Vec<Arc<str>>>,
+    /// As [`Export::is_held`].
+    pub is_held: bool,
 }
 
 /// What the engine has derived from an object that asks for names.
@@ -270,12 +272,24 @@ impl Entry {
         }
     }
 
+    /// Marks what the entry offers in a member as [held](Export::is_held).
+    pub fn mark_held(&mut self, member: &ClusterName) {
+        match self {
+            Self::Exporter(exporter) => {
+                exporter.exports.iter_mut().for_each(|(_, export)| export.is_held |= export.cluster == *member);
+            }
+            Self::Backend(backend) => Arc::make_mut(backend).is_held = true,
+            Self::Cluster(_) | Self::Member(_) => {}
+        }
+    }
+
     /// Whether two entries are equal except for their numbers of endpoints. A change between no ready endpoint and at
     /// least one counts as a difference.
     pub fn is_equal_but_for_counts(&self, other: &Self) -> bool {
         if let (Self::Backend(one), Self::Backend(other)) = (self, other) {
             let is_ready = |backend: &Backend| backend.endpoints.map(|count| count.ready > 0);
-            return (&one.addresses, &one.rules, is_ready(one)) == (&other.addresses, &other.rules, is_ready(other));
+            return (&one.addresses, &one.rules, one.is_held, is_ready(one))
+                == (&other.addresses, &other.rules, other.is_held, is_ready(other));
         }
         let (Self::Exporter(one), Self::Exporter(other)) = (self, other) else { return self == other };
         let without_counts = |exporter: &Exporter| {

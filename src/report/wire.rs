@@ -169,6 +169,9 @@ struct WireBackend {
     endpoints: Option<(usize, usize)>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     rules: BTreeMap<String, Vec<Arc<str>>>,
+    /// Whether it depends on a held object.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    held: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -222,6 +225,9 @@ struct WireExport {
     allows_unready: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     not_placed: bool,
+    /// Whether it depends on a held object.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    held: bool,
     ttl: i64,
     field: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -528,15 +534,19 @@ impl WireBackend {
             addresses: backend.addresses.clone(),
             endpoints: backend.endpoints.map(|count| (count.ready, count.total)),
             rules: backend.rules.clone(),
+            held: backend.is_held,
         })
     }
 
     fn decode(self) -> Option<(ObjectKey, Entry)> {
-        let Self { member, kind, namespace, name, addresses, endpoints, rules } = self;
+        let Self { member, kind, namespace, name, addresses, endpoints, rules, held } = self;
         let kind = [ResourceKind::Service, ResourceKind::Ingress].into_iter().find(|one| one.as_str() == kind)?;
         let endpoints = endpoints.map(|(ready, total)| EndpointCount { ready, total });
         let key = ObjectKey { scope: Scope::Member(member), kind, namespace, name };
-        Some((key, Entry::Backend(Backend { addresses: addresses.map(compact), endpoints, rules }.into())))
+        Some((
+            key,
+            Entry::Backend(Backend { addresses: addresses.map(compact), endpoints, rules, is_held: held }.into()),
+        ))
     }
 }
 
@@ -672,6 +682,7 @@ impl WireExport {
             endpoints: export.endpoints.map(|count| (count.ready, count.total)),
             allows_unready: export.allows_unready,
             not_placed: !export.is_placed,
+            held: export.is_held,
             ttl: export.ttl,
             field: export.field.to_owned(),
             weight: export.weight,
@@ -711,6 +722,7 @@ impl WireExport {
             endpoints: self.endpoints.map(|(ready, total)| EndpointCount { ready, total }),
             allows_unready: self.allows_unready,
             is_placed: !self.not_placed,
+            is_held: self.held,
             ttl: self.ttl,
             field: fields.find(|field| *field == self.field).unwrap_or(FIELDS[0]),
             weight: self.weight,

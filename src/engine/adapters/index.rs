@@ -191,9 +191,10 @@ impl Discovery {
                         now,
                         output: Output::default(),
                         lists: RecentLists::default(),
+                        is_held: model.held.contains(key.kind, &key.scope, &key.namespaced_name()),
                     };
                     derive(&mut view, fact);
-                    (Arc::clone(object), view.output)
+                    (Arc::clone(object), view.finish())
                 });
                 self.with_held_exports(&key, own)
             };

@@ -35,6 +35,15 @@ impl<'a> IngressBackends<'a> {
         (backends.into_iter().map(|service| self.endpoints(service)).sum(), allows_unready)
     }
 
+    /// Whether a Service is held, and no other has a ready endpoint.
+    pub(super) fn are_held(&self) -> bool {
+        let is_held =
+            |service: &NamespacedName| self.model.is_backend_held(ResourceKind::Service, self.cluster, service);
+        let is_ready = |service: &NamespacedName| self.endpoints(&service.name).is_some_and(|count| count.ready > 0);
+        let services = self.services();
+        services.iter().any(is_held) && services.iter().all(|service| is_held(service) || !is_ready(service))
+    }
+
     /// Returns the Services whose endpoints count.
     pub(super) fn services(&self) -> Vec<NamespacedName> {
         let services = self.of_all_hosts().into_iter().filter(|name| *name != UNCOUNTED_BACKEND);

@@ -146,7 +146,14 @@ impl<'a> Objects<'a> {
             Some(Resource::ServiceRecord(spec)) => (Some(endpoints.unwrap_or_default()), spec.allow_without_endpoints),
             _ => self.ingress_backends(model, cluster).map_or((endpoints, false), |backends| backends.readiness()),
         };
-        Some(Export { endpoints, allows_unready, ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..]) })
+        let is_held = model.is_backend_held(self.member_kinds()[0], cluster, self.name)
+            || self.ingress_backends(model, cluster).is_some_and(|backends| backends.are_held());
+        Some(Export {
+            endpoints,
+            allows_unready,
+            is_held,
+            ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..])
+        })
     }
 
     /// Returns what is behind the host names of an IngressDNSRecord in a member, if its Ingress there has backends.

@@ -48,7 +48,20 @@ impl<'a> View<'a> {
 
     /// Reads the slices of a Service in a member.
     pub(super) fn slices(&mut self, member: &Scope, service: &NamespacedName) -> Vec<&'a SliceFact> {
+        self.is_held |= self.are_endpoints_held(member, service);
         let facts = self.children(ResourceKind::DiscoveredSlice, member, service).into_iter();
         facts.filter_map(|fact| if let Resource::Slice(slice) = fact { Some(&**slice) } else { None }).collect()
+    }
+
+    /// Whether a Service has a held slice, and no ready endpoint in a slice that exists.
+    fn are_endpoints_held(&self, member: &Scope, service: &NamespacedName) -> bool {
+        const KIND: ResourceKind = ResourceKind::DiscoveredSlice;
+        if self.model.held.is_empty() {
+            return false;
+        }
+        let is_held = |name: &NamespacedName| self.model.held.contains(KIND, member, name);
+        let has_ready = |name: &NamespacedName| matches!(self.model.resource(KIND, member, name), Some((_, Resource::Slice(slice))) if slice.ready > 0);
+        let names = self.children.of(KIND, member, service);
+        names.iter().any(is_held) && names.iter().all(|name| is_held(name) || !has_ready(name))
     }
 }

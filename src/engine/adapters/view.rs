@@ -63,6 +63,8 @@ pub(super) struct View<'a> {
     pub(super) now: Option<Timestamp>,
     pub(super) output: Output,
     pub(super) lists: RecentLists,
+    /// Whether the object, or one that the adapter has relied on, is deleted and held.
+    pub(super) is_held: bool,
 }
 
 impl<'a> View<'a> {
@@ -94,6 +96,7 @@ impl<'a> View<'a> {
         name: &NamespacedName,
     ) -> Option<&'a Object> {
         self.output.dependencies.push(Dependency::Object(kind, scope.clone(), name.clone()));
+        self.is_held |= self.model.held.contains(kind, scope, name);
         Some(self.model.resource(kind, scope, name)?.0)
     }
 
@@ -107,7 +110,11 @@ impl<'a> View<'a> {
     /// Reads all objects of a kind in one cluster. The adapter then runs again whenever any of them changes.
     pub(super) fn all(&mut self, kind: ResourceKind, scope: &Scope) -> Vec<(&'a NamespacedName, &'a Resource)> {
         self.output.dependencies.push(Dependency::All(kind, scope.clone()));
-        self.model.objects_of_kind(kind, scope).map(|(name, object)| (name, &object.resource)).collect()
+        let objects = self.model.objects_of_kind(kind, scope);
+        let objects: Vec<_> = objects.map(|(name, object)| (name, &object.resource)).collect();
+        self.is_held |=
+            !objects.is_empty() && objects.iter().all(|(name, _)| self.model.held.contains(kind, scope, name));
+        objects
     }
 
     /// Reads an object of Istio, OpenShift or Traefik in the object's cluster.
@@ -180,6 +187,16 @@ impl<'a> View<'a> {
     /// Sets the policy for the clients in a cluster at the global name of a workload. Only one object may do so.
     pub(super) fn route_clients(&mut self, workload: &WorkloadRef, cluster: &ClusterName, policy: ClientPolicy) {
         self.output.client_policies.push((RecordId::of_workload(workload, None), cluster.clone(), policy));
+    }
+
+    /// Ends the run. If it has relied on a held object, the exports in that object's member are marked.
+    pub(super) fn finish(mut self) -> Output {
+        if self.is_held
+            && let Some(member) = self.member()
+        {
+            self.output.exports.iter_mut().for_each(|(_, export)| export.is_held = export.cluster == *member);
+        }
+        self.output
     }
 
     /// Reports a finding about the object.

@@ -120,6 +120,7 @@ impl Engine {
             Touched::Resource => self.traffic.note_changed(&observation.key),
             _ => events.note(observation, touched),
         });
+        self.facts.set_held_objects(self.guard.held_in_members(), &mut touched);
         let derived = self.facts.run_adapters(&mut touched);
         (touched, events.finish(derived, accepted, &self.facts))
     }

@@ -17,7 +17,7 @@ use super::{ClusterCheck, Facts};
 use crate::{
     adapters::Discovery,
     options::Options,
-    store::{DomainVersion, Model, Touched},
+    store::{DomainVersion, HeldObjects, Model, Touched},
 };
 
 impl Facts {
@@ -99,6 +99,23 @@ impl Facts {
     /// Marks records, clusters or Domains for recomputation with the next batch of observations.
     pub(crate) fn stage(&mut self, touched: impl IntoIterator<Item = Touched>) {
         self.staged.extend(touched);
+    }
+
+    /// Replaces the held objects of members, and touches what depends on those whose hold has begun or ended.
+    pub(crate) fn set_held_objects(&mut self, held: HeldObjects, touched: &mut SortedSet<Touched>) {
+        let mut changed = held.difference(&self.model.held);
+        changed.extend(self.model.held.difference(&held));
+        self.model.held = held;
+        for key in &changed {
+            if let Some((object, _)) = self.model.resource_at(key) {
+                self.discovery.note_changed(key, Some(object), &self.model);
+            } else if let Some(record) = self.model.record_using(key) {
+                if self.model.reported.link.is_some() {
+                    self.discovery.changed_exporters.extend(record.entry_of(key));
+                }
+                touched.insert(record);
+            }
+        }
     }
 
     pub(crate) fn set_held_domains(&mut self, versions: Vec<DomainVersion>) {

@@ -10,9 +10,10 @@
 //!                                              └─ some return ─ no more for a minute ► removed
 //! ```
 //!
-//! Settling and held objects stay in the engine's store of objects, so no answer changes until a deletion is final. The
-//! objects of a member are held and removed with its KubeFedCluster. The engine works in *steps*, and each step passes
-//! one *batch* of changed objects through the guard.
+//! Settling and held objects stay in the engine's store of objects, so no name is lost until a deletion is final. A
+//! pool that depends on an object held in its member does lose its traffic. The objects of a member are held and removed
+//! with its KubeFedCluster. The engine works in *steps*, and each step passes one *batch* of changed objects through
+//! the guard.
 //!
 //! | File | Job |
 //! |---|---|
@@ -59,7 +60,10 @@ use self::{
     stored::StoredHolds,
 };
 pub use self::{replicas::SharedHolds, report::HoldSummary, rule::DeletionGuard};
-use crate::{facts::Facts, store::DomainVersion};
+use crate::{
+    facts::Facts,
+    store::{DomainVersion, HeldObjects},
+};
 
 /// Annotation that releases a hold.
 pub(crate) const RELEASE_ANNOTATION: &str = "mcdns.io/release";
@@ -126,9 +130,20 @@ impl Guard {
         GuardReader { holds: &self.holds, counts: &self.counts, facts }
     }
 
-    /// Copies the held versions of Domains. All other held objects are in `Facts`, which is copied separately.
+    /// Copies the held versions of Domains, and the holds in members without their deadlines. The held objects are in
+    /// `Facts`, which is copied separately.
     pub(crate) fn copy_for_simulation(&self) -> Self {
-        Self { holds: Holds { versions: self.holds.versions.clone(), ..Holds::default() }, ..Self::default() }
+        let held = self.held_in_members().0.into_iter().map(|(group, keys)| (group, Hold { keys, ..Hold::default() }));
+        let holds = Holds { held: held.collect(), versions: self.holds.versions.clone(), ..Holds::default() };
+        Self { holds, ..Self::default() }
+    }
+
+    /// Returns the objects that have vanished from members. Those that are held only along with their KubeFedCluster
+    /// are left out, because they may well exist.
+    pub(crate) fn held_in_members(&self) -> HeldObjects {
+        let holds = self.holds.held.iter();
+        let vanished = holds.filter(|((scope, _), hold)| *scope != Scope::Host && hold.reason != HoldReason::Carried);
+        HeldObjects(vanished.map(|(group, hold)| (group.clone(), Arc::clone(&hold.keys))).collect())
     }
 
     /// Notes that a hold in the report of another site has begun, changed or ended.

@@ -105,8 +105,8 @@ impl<'a> Inspector<'a> {
     }
 
     /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included. A
-    /// cluster whose backends are down is listed only while it is in use, because older versions of mcdns assume that
-    /// the backends of a listed cluster are healthy.
+    /// cluster that is held, or whose backends are down, is listed only while it is in use, because readers may assume
+    /// that a listed cluster is healthy.
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
         let computed = self.layer.context().compute(key, false)?;
@@ -116,13 +116,15 @@ impl<'a> Inspector<'a> {
             served.extend(self.served().filter_map(|view| Some(view.layer.context().compute(key, false)?.traffic)));
         }
         let kept: SortedSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
+        let held = computed.traffic.clusters.iter().filter(|cluster| cluster.is_left_out_as_held());
+        let held: SortedSet<_> = held.map(|cluster| cluster.name().clone()).collect();
         let pools = computed
             .traffic
             .into_inner()
             .general
             .pools
             .into_iter()
-            .filter(|pool| !pool.is_external && !pool.targets.is_empty());
+            .filter(|pool| !pool.is_external && !pool.targets.is_empty() && !held.contains(&pool.name));
         let reported = pools.filter(|pool| pool.is_probed() || kept.contains(&pool.name)).map(|pool| {
             let mut ready_endpoints = damped.get(&pool.name).cloned().unwrap_or_default();
             // Any count of at least `minEndpoints` has the same effect on the pool. Reporting the minimum instead of

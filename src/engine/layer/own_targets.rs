@@ -215,6 +215,7 @@ fn load_balancer_of(
     let is_drained =
         pools.any(|(pool, decided)| pool.is_same_as(&one.pool) && matches!(decided.removal, Some(Removal::Drained(_))));
     let is_down = is_drained
+        || one.is_left_out_as_held()
         || one.pool.unready_endpoints().is_some()
         || one.pool.exclusion == Some(Exclusion::NoLoadBalancer)
         || !one.load_balancer.addresses.is_empty() && passing.is_empty();

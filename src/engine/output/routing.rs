@@ -238,7 +238,8 @@ impl ServedView<'_> {
     }
 
     /// Returns the failed targets of the record that owns a name: those that fail their health check, those that the
-    /// record no longer has, and those whose cluster has stayed unready for the grace period or has no ready backend.
+    /// record no longer has or only holds, and those whose cluster has stayed unready for the grace period or has no
+    /// ready backend.
     pub fn failed_targets(&self, name: &OwnerName) -> BTreeSet<Target> {
         let mut failed = BTreeSet::new();
         let Some(record) = self.owner_of(name) else { return failed };
@@ -251,7 +252,7 @@ impl ServedView<'_> {
         let traffic = &computed.traffic;
         for one in &traffic.clusters {
             let down = match one.export(workload) {
-                _ if one.state().is_withdrawn() => one.load_balancer.clone(),
+                _ if one.state().is_withdrawn() || one.is_left_out_as_held() => one.load_balancer.clone(),
                 // With `whenNone: Deny`, the evaluation has no load balancer for such a cluster.
                 Lookup::Found(export) if one.pool.unready_endpoints().is_some() => {
                     let items = model.resolve(one.name(), export.addresses, IfDown::Local).items;

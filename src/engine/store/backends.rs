@@ -81,6 +81,7 @@ impl Model {
                 return self.contains(key).then_some(Entry::Member(networks));
             }
         }
+        backend.is_held = self.is_own_backend_held(key.kind, cluster, &name);
         Some(Entry::Backend(backend.into()))
     }
 

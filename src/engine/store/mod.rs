@@ -11,6 +11,7 @@
 mod backends;
 mod domains;
 mod exports;
+mod held;
 mod lists;
 mod output;
 mod own_targets;
@@ -26,6 +27,7 @@ pub(crate) use self::{
     exports::Exported,
     exports::SharedHost,
     exports::UnusedAddresses,
+    held::HeldObjects,
     lists::Lookup,
     lists::stale_kinds,
     own_targets::{IfDown, OwnTarget, OwnTargets, Resolved, host_names},
@@ -83,6 +85,7 @@ pub(crate) struct Model {
     pub(crate) domains: SortedMap<NamespacedName, Arc<Object>>,
     /// The earlier versions of edited Domains that the deletion guard holds, oldest first.
     pub(crate) held_domains: Vec<DomainVersion>,
+    pub(crate) held: HeldObjects,
     pub(crate) clusters: SortedMap<NamespacedName, Arc<Object>>,
     pub(crate) members: SortedMap<ClusterName, MemberFacts>,
     pub(crate) services: SortedMap<NamespacedName, ServiceFacts>,
@@ -239,6 +242,7 @@ impl Model {
         Self {
             domains: self.domains.clone(),
             held_domains: self.held_domains.clone(),
+            held: self.held.clone(),
             clusters: self.clusters.clone(),
             members: self.members.clone(),
             services: pick(&self.services, names(RecordKind::Service)),

@@ -70,6 +70,11 @@ impl ClusterResult {
         self.pool.exclusion != Some(Exclusion::NotPlaced)
     }
 
+    /// Whether a held deletion keeps the cluster out of the zone's content.
+    pub(crate) fn is_left_out_as_held(&self) -> bool {
+        self.state() == PoolState::Held && !self.outcome.is_used()
+    }
+
     /// Whether the cluster is known to have no object that counts.
     pub(crate) fn is_absent(&self) -> bool {
         self.pool.exclusion == Some(Exclusion::Absent)
@@ -100,7 +105,10 @@ impl ClusterResult {
     pub(crate) fn status_items(&self) -> Vec<LoadBalancerItem> {
         if self.outcome.is_used() && self.pool.backends.are_down() {
             self.load_balancer.targets.iter().map(Target::to_item).collect()
-        } else if self.state().is_eligible() || self.lacks_only_addresses() {
+        } else if self.state().is_eligible()
+            || self.lacks_only_addresses()
+            || self.pool.is_held && self.outcome.is_used()
+        {
             self.load_balancer.items.clone()
         } else {
             Vec::new()

@@ -16,8 +16,8 @@ use mcdns_model::{
     report::UnknownList,
     steering::{ClusterTarget, LoadBalancer, Loopback, Target},
     traffic::{
-        Backends, BestCluster, ClientRule, Decider, Exclusion, ExternalTarget, Location, Policy, Pool, PoolSet,
-        ReadyEndpoints, ReportedPool, Tier, Weights, WhenNone, after,
+        Backends, BestCluster, ClientRule, Decider, Exclusion, ExternalTarget, Failback, Location, Policy, Pool,
+        PoolSet, ReadyEndpoints, ReportedPool, Tier, Weights, WhenNone, after,
     },
 };
 
@@ -118,7 +118,9 @@ impl<'a> Evaluator<'a> {
             region: state.locality.region.clone(),
             availability_zones: state.locality.availability_zones.clone(),
         };
-        let pool = Pool::new(location, state.phase);
+        // A wrongly empty list must not cause a failover that only a person can undo.
+        let is_held = export.is_ok_and(|export| export.is_held) && rules.policy.failover.failback != Failback::Manual;
+        let pool = Pool { is_held, ..Pool::new(location, state.phase) };
         let followed = export.map_err(|exclusion| *exclusion).and_then(|one| self.follow_export(workload, rules, one));
         let (resolved, backends) = match followed {
             Ok(found) => found,

@@ -17,6 +17,8 @@ pub(super) enum Class {
     Failing,
     /// Its cluster cannot be read, and nothing says that it is down.
     Unreadable,
+    /// Its objects are deleted and held, and nothing else says that it is down.
+    Held,
     /// Its cluster is Ready again, but its check still fails. The endpoints that it reports may be from before the outage.
     Returning,
     /// It has endpoints, but none is ready.
@@ -123,6 +125,16 @@ impl Class {
             Unready(_) if cluster.is_ready() => Self::Unready,
             Empty if cluster.is_ready() => Self::Empty,
             _ => Self::Lost,
+        }
+    }
+
+    /// Returns the class that a pool has instead of this one while it is held. `check` is the policy's alone, because the
+    /// member's check says nothing about a deleted load balancer.
+    pub(super) fn while_held(self, check: Check) -> Self {
+        match check {
+            Check::Passing => self,
+            Check::None | Check::Pending => self.max(Self::Held),
+            Check::Failing | Check::MemberFailing | Check::Expired => Self::Lost,
         }
     }
 

@@ -527,9 +527,13 @@ impl PoolDecision {
         if !family.may_be_in(pool) {
             return None;
         }
-        let check = check_of(pool, family, view).or_of_member(pool.phase);
+        let own_check = check_of(pool, family, view);
+        let check = own_check.or_of_member(pool.phase);
         let is_candidate = pool.exclusion.is_none() && family.is_in(pool);
-        let class = is_candidate.then(|| Class::of(pool.backends, pool.phase, best, check));
+        let mut class = is_candidate.then(|| Class::of(pool.backends, pool.phase, best, check));
+        if pool.is_held {
+            class = class.map(|class| class.while_held(own_check));
+        }
         let removal = match check {
             _ if let Some(exclusion) = pool.exclusion.or(pool.backends.exclusion()) => {
                 Some(Removal::Ineligible(exclusion))
@@ -540,6 +544,7 @@ impl PoolDecision {
             Check::Pending if pool.phase != ClusterPhase::GraceOver || best != BestCluster::Ready => {
                 Some(Removal::Pending)
             }
+            _ if pool.is_held && !pool.phase.is_withdrawn() => Some(Removal::Ineligible(Exclusion::Held)),
             _ => Some(Removal::Ineligible(Exclusion::Withdrawn)),
         };
         let may_serve = |address| {

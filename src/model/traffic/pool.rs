@@ -35,6 +35,8 @@ pub struct Pool {
     pub missing: Option<PoolState>,
     /// Whether its cluster was last read longer ago than `maxStale`.
     pub is_expired: bool,
+    /// Whether it depends on a deleted object that the deletion guard holds. A hold keeps names, not traffic.
+    pub is_held: bool,
     /// The phase of its cluster. An external target counts as ready.
     pub phase: ClusterPhase,
     /// What is behind its addresses.
@@ -79,6 +81,8 @@ pub enum Exclusion {
     Withdrawn,
     /// A person has cordoned the cluster.
     Cordoned,
+    /// It is [held](Pool::is_held), and another pool is in a better state.
+    Held,
 }
 
 /// The ready endpoints of a record in one cluster.
@@ -116,6 +120,7 @@ impl Pool {
             exclusion: Some(Exclusion::Absent),
             missing: None,
             is_expired: false,
+            is_held: false,
             phase,
             backends: Backends::Enough,
             tier: 0,

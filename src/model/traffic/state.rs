@@ -21,6 +21,8 @@ pub enum PoolState {
     KeptByCheck,
     /// The cluster is Ready again, but still fails the member's check.
     Returning,
+    /// It depends on a deleted object that the deletion guard holds.
+    Held,
     /// It has endpoints, but none is ready.
     NoReadyEndpoint,
     /// It has no endpoint.
@@ -119,6 +121,7 @@ impl PoolState {
             Exclusion::Unobserved => Self::Unobserved,
             Exclusion::Absent => Self::Absent,
             Exclusion::Cordoned => Self::Cordoned,
+            Exclusion::Held => Self::Held,
             Exclusion::Withdrawn => Self::of_withdrawn(pool.phase),
             Exclusion::NoReadyEndpoint { endpoints: 0 } if pool.backends != Backends::Blocked => Self::NoEndpoints,
             _ if pool.phase.is_unready() => Self::ClusterUnready,
@@ -131,6 +134,7 @@ impl PoolState {
     /// Returns the state of a pool that has addresses and backends, and that its cluster's phase has not removed.
     fn of_working_pool(pool: &Pool, best: BestCluster) -> Self {
         match pool.phase {
+            phase if phase.is_ready() && pool.is_held => Self::Held,
             phase if phase.is_ready() && matches!(pool.backends, Backends::Scarce(_)) => Self::TooFewEndpoints,
             phase if phase.is_ready() => Self::Ready,
             _ if best != BestCluster::Ready => Self::AllClustersUnready,
@@ -180,7 +184,7 @@ impl PoolState {
         match self {
             Self::ClusterUnready | Self::MemberCheckFailed | Self::GraceOver | Self::AllClustersUnready
             | Self::InGrace | Self::KeptByCheck | Self::Returning => Some(Fault::ClusterOutage),
-            Self::NoReadyEndpoint | Self::NoEndpoints | Self::TooFewEndpoints | Self::HopDown
+            Self::Held | Self::NoReadyEndpoint | Self::NoEndpoints | Self::TooFewEndpoints | Self::HopDown
             | Self::HealthCheckFailing | Self::FailbackDelayed | Self::AwaitsFailback
             | Self::NoUsableAddress | Self::NoExternalAddress | Self::AddressPending
             | Self::PrivateAddresses | Self::Absent | Self::NotSupplied | Self::HostnameMissing => Some(Fault::Workload),
@@ -235,6 +239,7 @@ impl PoolState {
             (Self::InGrace, _) => (NOT_READY, ", but kept during the grace period"),
             (Self::KeptByCheck, _) => (NOT_READY, ", but kept while its check passes"),
             (Self::Returning, _) => (ClusterIs("Ready again, but its check still fails"), ""),
+            (Self::Held, _) => (Clause("an object that it needs is deleted and held"), ""),
             (Self::NoReadyEndpoint, _) => (NO_ENDPOINT, ""),
             (Self::NoEndpoints, Terms::RecordObject) => {
                 (NO_ENDPOINT, ", because there are no endpoints, or no EndpointSlice matches memberSelector")

@@ -93,6 +93,10 @@ impl SiteEntries {
         self.in_effect.get(key)
     }
 
+    pub(super) fn is_held(&self, key: &ObjectKey) -> bool {
+        self.hold.keys.contains(key)
+    }
+
     pub(super) fn keys_in(&self, scope: Scope) -> impl Iterator<Item = &ObjectKey> {
         // `Domain` is the first kind in the order of keys.
         let first = ObjectKey { scope: scope.clone(), ..ObjectKey::host(ResourceKind::Domain, "", "") };

@@ -274,6 +274,7 @@ impl Facts {
                 self.changed.insert(Key::Released(ended.clone()));
                 self.released.insert(ended);
             }
+            keys.extend(changes.held.iter().cloned());
             self.changed.extend(changes.held.into_iter().map(|key| Key::Held(site.clone(), key)));
             for (key, before) in changes.entries {
                 let after = if entries.is_agent() { entries.get(&key) } else { None };
@@ -346,6 +347,11 @@ impl Facts {
                 return None;
             }
             let mut entry = Arc::clone(entries.get(key)?);
+            if let Scope::Member(member) = &key.scope
+                && entries.is_held(key)
+            {
+                Arc::make_mut(&mut entry).mark_held(member);
+            }
             let is_stale = key.scope == Scope::Host && !self.host_lists.sites.contains(&(key.kind, site.clone()));
             if is_stale && let Entry::Exporter(exporter) = Arc::make_mut(&mut entry) {
                 let covered = &self.host_lists.clusters;

@@ -154,6 +154,8 @@ fn sum_backends(export: &mut Export, behind: &[&Export]) {
     export.allows_unready = behind.iter().any(|one| one.allows_unready || one.endpoints.is_none());
     let sum: EndpointCount = services.into_values().chain(totals).sum();
     export.endpoints = (sum.ready > 0 || !export.allows_unready).then_some(sum);
+    let mut serving = behind.iter().filter(|export| is_serving(export)).peekable();
+    export.is_held |= serving.peek().is_some() && serving.all(|export| export.is_held);
     // Of several Gateways, only some may lead to a ready backend.
     let live: SortedSet<_> = behind.iter().filter(|one| is_serving(one)).flat_map(|one| &one.addresses).collect();
     if export.addresses.iter().any(|address| live.contains(address)) {
@@ -167,6 +169,7 @@ fn add_second_family(main: &mut Export, second: Export) {
         (true, false) => {}
         (false, true) => *main = second,
         _ => {
+            main.is_held |= second.is_held;
             main.addresses.extend(second.addresses.iter().cloned());
             if let Some((own, other)) = main.forwarding.as_mut().zip(second.forwarding) {
                 Arc::make_mut(own).path.add(&other.path);

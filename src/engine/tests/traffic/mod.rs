@@ -6,6 +6,7 @@ mod drains;
 mod failback;
 mod families;
 mod health;
+mod held_pools;
 mod holds;
 mod ingress_backends;
 mod member_checks;

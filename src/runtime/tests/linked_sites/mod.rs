@@ -21,6 +21,7 @@ mod member_checks;
 mod new_pods;
 mod operator;
 mod process;
+mod rebuilt_members;
 mod restores;
 mod scenarios;
 mod teams;
