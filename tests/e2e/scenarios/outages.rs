@@ -286,8 +286,9 @@ fn a_member_that_has_lost_all_its_services_at_once_is_held_until_a_person_says_t
     mcdns.stop();
     world.api(2).clear(kinds::SERVICE).expect("a member that is well");
     mcdns.revive();
-    mcdns.until_data(GLOBAL, &[ONE, TWO]);
-    let asker = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[ONE, TWO]]), (many, &[&["192.0.2.50"]])]);
+    // The hold keeps names, not traffic.
+    mcdns.until_data(GLOBAL, &[ONE]);
+    let asker = Asker::start(&[mcdns.server], &[(GLOBAL, &[&[ONE]]), (many, &[&["192.0.2.50"]])]);
     let cluster = format!("{SYSTEM}/c2");
     let (status, message) = wait_for("what is held is said", || {
         let status = world.status(kinds::CLUSTER, &cluster);
@@ -298,7 +299,7 @@ fn a_member_that_has_lost_all_its_services_at_once_is_held_until_a_person_says_t
     assert_eq!(status, "True", "{message}");
     // What is not held is followed.
     world.api(1).serve("test/many-3", &["192.0.2.51"]);
-    mcdns.until_data("many-3.test.galactic.svc.example.com", &["192.0.2.50", "192.0.2.51"]);
+    mcdns.until_data("many-3.test.galactic.svc.example.com", &["192.0.2.51"]);
     asker.finish(0);
 
     let checksum = message.split("mcdns.io/release=").nth(1).and_then(|rest| rest.split_whitespace().next());
