@@ -113,6 +113,16 @@ fn a_new_policy_with_a_misspelt_primary_moves_no_traffic() {
     program.until_data(WEB, &["192.0.2.21"]);
 }
 
+#[test]
+fn a_starting_server_computes_no_answer_without_a_correct_policy() {
+    let scratch = Scratch::new();
+    let directory = demo_with(&scratch, "failover: {tiers: [{clusters: [ohio-2]}, {clusters: [tokyo-1]}]}");
+    let program = Program::run(&directory);
+    program.until_data(WEB, &["192.0.2.21"]);
+    let explained = program.api(&format!("GET names/{WEB}"));
+    assert_eq!(explained["history"], serde_json::json!([]));
+}
+
 /// Runs a command in a demo of a source.
 fn in_demo(demo: &Path, command: &str) -> String {
     finish(mcdns(&[command, ".", "--settings", "settings.yaml"]).current_dir(demo)).summary()

@@ -11,9 +11,9 @@
 //! one in this site's report. Each of them can lag behind the others. The refused edits are not stored, because the
 //! objects are read and checked again after a restart.
 
-use std::{mem::take, sync::Arc};
+use std::{cell::LazyCell, mem::take, sync::Arc};
 
-use mcdns_engine::Engine;
+use mcdns_engine::{Engine, Options, Setup};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind,
     check::{Finding, Retained},
@@ -66,9 +66,15 @@ impl TrafficEdits {
         let is_checked = |kind| matches!(kind, ResourceKind::TrafficPolicy | ResourceKind::Drain);
         let restored: SortedSet<_> =
             local.iter().filter_map(Observation::restored).map(|one| one.key.clone()).collect();
-        for Observation { key, object } in local.extract_if(.., |one| is_checked(one.key.kind)) {
+        let edits: Vec<_> = local.extract_if(.., |one| is_checked(one.key.kind)).collect();
+        let arriving = LazyCell::new(|| engine_of_clusters(engine, local));
+        let knows_pools =
+            |policy: &Policy| engine.inspect().knows_pools_of(policy) || arriving.inspect().knows_pools_of(policy);
+        for Observation { key, object } in edits {
             self.refused.remove(&key);
-            let object = object.and_then(|object| self.check(roster, engine, &key, object, restored.contains(&key)));
+            // A policy from a backup has no status, but is not new.
+            let needs_review = |policy: &Policy| !restored.contains(&key) && !knows_pools(policy);
+            let object = object.and_then(|object| self.check(roster, engine, &key, object, &needs_review));
             self.checked.insert(key, object);
         }
         local.extend(take(&mut self.checked).into_iter().map(|(key, object)| Observation { key, object }));
@@ -99,14 +105,15 @@ impl TrafficEdits {
         self.refused.values().filter_map(|refusal| refusal.finding.as_ref())
     }
 
-    /// Returns the version of an observed object that applies, if any does.
+    /// Returns the version of an observed object that applies, if any does. `needs_review` judges a policy without a
+    /// previous version.
     fn check(
         &mut self,
         roster: &Roster,
         engine: &Engine,
         key: &ObjectKey,
         object: Arc<Object>,
-        is_restored: bool,
+        needs_review: &dyn Fn(&Policy) -> bool,
     ) -> Option<Arc<Object>> {
         // A source may repeat another site's copy from the state directory.
         if object.site().is_some() {
@@ -121,11 +128,9 @@ impl TrafficEdits {
         // Of equal generations the last one wins. That is the status, which all replicas share.
         match [reported, own, in_status].into_iter().flatten().max_by_key(|spec| edit.rank(spec)) {
             Some(before) => Some(self.decide(engine, key, edit, before)),
-            // A policy from a backup has no status, but is not new.
-            None if is_restored => Some(edit.object),
-            None if edit.policy().is_none_or(|policy| engine.inspect().knows_pools_of(policy)) => Some(edit.object),
+            None if !edit.policy().is_some_and(needs_review) => Some(edit.object),
             None => {
-                // The clusters and the workload may arrive together with the policy, so the review decides.
+                // The workload may arrive together with the policy, so the review decides.
                 self.refused.insert(key.clone(), Refusal { edit, before: None, finding: None });
                 None
             }
@@ -166,6 +171,19 @@ impl TrafficEdits {
         let displaced = object.sharing.as_ref().and_then(|sharing| sharing.displaced.as_ref());
         Some(displaced.map_or(object, |local| &local.object))
     }
+}
+
+/// Returns an engine with only the clusters of a batch. A starting server gets them together with its policies, and must
+/// not compute its first answers without those.
+fn engine_of_clusters(engine: &Engine, batch: &[Observation]) -> Engine {
+    let system_namespace = engine.facts().options().system_namespace.clone();
+    let options = Options { system_namespace, ..Options::default() };
+    let mut clusters = Engine::new(Setup { options, ..Setup::default() });
+    let kinds = [ResourceKind::Cluster, ResourceKind::Member, ResourceKind::Node];
+    let observations: Vec<_> =
+        batch.iter().filter(|observation| kinds.contains(&observation.key.kind)).cloned().collect();
+    clusters.load(&observations, None);
+    clusters
 }
 
 impl Edit {
