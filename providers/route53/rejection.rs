@@ -12,7 +12,7 @@
 //! Invalid Resource Record: FATAL problem: InvalidCharacterString (…) encountered with 'value'
 //! ```
 //!
-//! The first three mean that another writer has written in the meantime; the change is then planned again from a new
+//! The first four mean that another writer has written in the meantime; the change is then planned again from a new
 //! read. If no message names a record set, the batch is bisected.
 
 use mcdns_dns::OwnerName;
@@ -31,12 +31,15 @@ const PREFIXES: [&str; 8] = [
     "Invalid request",
 ];
 
+/// The phrases with which a set is refused because of another set at its name. A plan avoids the sets that it knows of.
+const CONFLICTS: [&str; 2] = ["with the same DNS name", "with the same name"];
+
 /// One error in a rejected change batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct BatchError {
     /// The record that the error refers to.
     pub subject: Subject,
-    /// Whether the record has changed since it was last read.
+    /// Whether the records at the name have changed since they were last read.
     pub outdated: bool,
     /// The error message from AWS.
     pub message: String,
@@ -78,7 +81,8 @@ fn split_messages(text: &str) -> Vec<&str> {
 fn parse_error(message: &str) -> BatchError {
     let deleted = message.starts_with("Tried to delete ");
     let created = message.starts_with("Tried to create resource record set ");
-    let outdated = created && message.contains("already exists")
+    let outdated = CONFLICTS.iter().any(|conflict| message.contains(conflict))
+        || created && message.contains("already exists")
         || deleted && (message.contains("not found") || message.contains("do not match"));
     let name = between(message, "name='", "'")
         .or_else(|| between(message, "DNS name ", " ").map(|name| name.trim_end_matches(',')))
@@ -128,7 +132,7 @@ mod tests {
     #[case(
         "RRSet of type CNAME with DNS name c.example.com. is not permitted as it conflicts with other records with the same DNS name in zone example.com.",
         "c.example.com",
-        false
+        true
     )]
     #[case("RRSet with DNS name other.org. is not permitted in zone example.com.", "other.org", false)]
     #[case(
@@ -139,7 +143,7 @@ mod tests {
     #[case(
         "RRSet with DNS name w.example.com., type A, SetIdentifier c1 cannot be created as a non-weighted set exists with the same name and type.",
         "w.example.com",
-        false
+        true
     )]
     #[case(
         "The request contains an invalid set of changes for a resource record set 'A d.example.com.'",

@@ -1,13 +1,14 @@
 //! Tests rejected, denied, failed and malformed calls: the error is reported, and unaffected names are published.
 
 use battery::Wishes;
+use mcdns_engine::EmptyLevels;
 use mcdns_plan::SkipReason;
-use mcdns_publish::{PublishError, Scope};
+use mcdns_publish::{EngineSource, PublishError, Scope};
 use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{Fault, RecordSet};
 
-use crate::fixture::{APEX, Fixture, Writer, desired, name};
+use crate::fixture::{APEX, Fixture, Writer, desired, federation::Federation, name};
 
 fn forty_names() -> Wishes {
     let lines: Vec<String> = (0..40).map(|index| format!("n{index} 60 A 10.0.0.{index}")).collect();
@@ -86,6 +87,40 @@ async fn a_concurrent_foreign_record_is_kept_and_blocks_no_other_name() {
     let skipped = &writer.zone.last_plan().skipped;
     assert!(matches!(&skipped[..], [one] if matches!(one.why, SkipReason::NotOurs(_))), "{skipped:?}");
     assert!(fixture.lines().contains(&"n13.example.com. A 203.0.113.1".to_owned()));
+}
+
+#[tokio::test]
+async fn a_regional_name_falls_back_with_addresses_beside_a_record_that_was_added_since_the_last_read() {
+    const REGIONAL: &str = "web.shop.fed.svc.r.example.com";
+    let fixture = Fixture::new();
+    let federation = Federation::service("a r 52.0.0.1; b s 52.0.0.2");
+    let source = EngineSource::new(federation.shared(), EmptyLevels::Climb);
+    let mut writer = fixture.writer(&json!({}));
+    writer.step(&source, Scope::Zone).await;
+    fixture.service.put_foreign(&fixture.zone, RecordSet::new(REGIONAL, "CAA", 60, &["0 issue \"amazon.com\""]));
+    federation.set_ready("a", 0);
+    let names = ["", "r.", "ra.r."].map(|level| name(&format!("web.shop.fed.svc.{level}{APEX}")));
+    let step = writer.step(&source, Scope::Names(names.into())).await;
+    let step = writer.step(&source, Scope::Names(step.again)).await;
+    assert!(step.error.is_none() && step.again.is_empty() && writer.zone.quarantine().is_empty(), "{step:?}");
+    let lines = fixture.lines();
+    assert!(lines.contains(&format!("{REGIONAL}. A 52.0.0.2")), "{lines:?}");
+    assert!(lines.contains(&format!("{REGIONAL}. CAA 0 issue \"amazon.com\"")), "{lines:?}");
+    assert!(!lines.iter().any(|line| line.contains("52.0.0.1")), "{lines:?}");
+}
+
+#[tokio::test]
+async fn a_conflict_that_no_read_explains_becomes_a_refusal() {
+    let fixture = Fixture::new();
+    let problem = "RRSet of type CNAME with DNS name www.example.com. is not permitted as it conflicts with other \
+                   records with the same DNS name in zone example.com.";
+    fixture.service.refuse("www.example.com", Some(problem));
+    let mut writer = fixture.writer(&json!({}));
+    for _ in 0..8 {
+        writer.change(&desired(&["www 60 CNAME cdn.example.net."]), &["www.example.com"]).await;
+    }
+    assert_eq!(fixture.calls("ChangeResourceRecordSets"), 4);
+    assert_eq!(writer.zone.quarantine()[&name("www.example.com")].words, problem);
 }
 
 #[tokio::test]
