@@ -26,7 +26,7 @@ use mcdns_plan::{Change, CurrentName, Group, Mark, Ownership, RecordSet};
 use mcdns_publish::ownership::{MarkStep, TxtRegistry};
 
 use crate::{
-    checks::MANAGED_CHECK,
+    checks::managed_id,
     nested::unfold,
     wire::{encode, size},
 };
@@ -174,8 +174,7 @@ impl NameChange {
     ) -> Result<(), String> {
         let encode = |owner: &OwnerName, set: &RecordSet| {
             let mut raw = encode(owner, set)?;
-            let managed = set.properties.get(MANAGED_CHECK).and_then(|description| context.checks.get(description));
-            raw.health_check_id = managed.cloned().or(raw.health_check_id);
+            raw.health_check_id = managed_id(set, context.checks).map(str::to_owned).or(raw.health_check_id);
             Ok::<_, String>(raw)
         };
         (self.changes, self.names, self.size) = (Vec::new(), Vec::new(), Size::default());

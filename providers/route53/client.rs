@@ -35,8 +35,8 @@ use mcdns_backoff::Backoff;
 use mcdns_dns::OwnerName;
 use mcdns_model::collections::{CollectBTree as _, SortedMap};
 use mcdns_publish::Budget;
-use tokio::time::{Instant, sleep};
-use tracing::debug;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, warn};
 
 use crate::{
     access::{Access, Connection, connect},
@@ -53,7 +53,9 @@ use crate::{
 /// Number of attempts for a call that is throttled or meets a busy zone.
 const ATTEMPTS: u32 = 6;
 /// Number of attempts for a read that gets no response.
-pub(crate) const READ_ATTEMPTS: u32 = 3;
+const READ_ATTEMPTS: u32 = 3;
+/// The timeout of a call that a record change does not need, but may have to wait for.
+const OPTIONAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delays between attempts, before jitter. Only [`ATTEMPTS`] limits them.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(400), max: Duration::MAX };
 /// Hosted zones on a page (API reference, `ListHostedZones`, "`MaxItems`").
@@ -78,7 +80,9 @@ pub(crate) struct Account {
     pub limiter: Limiter,
     /// The token bucket for record changes, which the publishing loop waits for.
     pub budget: Budget,
-    cache: tokio::sync::Mutex<HostedZoneCache>,
+    cache: Mutex<HostedZoneCache>,
+    /// Held while `cache` is refreshed, so that the zones of an account share one call.
+    refreshing: tokio::sync::Mutex<()>,
     writing: Mutex<SortedMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
@@ -92,6 +96,30 @@ struct HostedZoneCache {
     tags: SortedMap<String, (Instant, BTreeMap<String, String>)>,
     /// Name servers by zone ID. They never change, so they do not expire.
     servers: SortedMap<String, Vec<OwnerName>>,
+}
+
+impl HostedZoneCache {
+    /// All zones, or those with these `ids` if any are given; `None` unless all were read within `age`.
+    fn zones(&self, ids: &BTreeSet<String>, age: Duration) -> Option<Arc<[HostedZone]>> {
+        if ids.is_empty() {
+            return if_fresh(self.all.as_ref(), age).cloned();
+        }
+        let zones: Option<Vec<_>> = ids.iter().map(|id| if_fresh(self.by_id.get(id), age)).collect();
+        Some(zones?.into_iter().flatten().cloned().collect())
+    }
+
+    /// The tags of these zones; `None` unless all were read within `age`.
+    fn tags(&self, ids: &BTreeSet<String>, age: Duration) -> Option<Tags> {
+        ids.iter().map(|id| Some((id.clone(), if_fresh(self.tags.get(id), age)?.clone()))).collect()
+    }
+}
+
+/// Whether records can be changed without the result of a call.
+#[derive(Clone, Copy)]
+pub(crate) enum Need {
+    Required,
+    /// The call is made once and with a short timeout, so that its failure hardly delays a failover.
+    Optional,
 }
 
 /// The position at which a listing of record sets starts.
@@ -134,53 +162,77 @@ impl Account {
             partition: Mutex::new(settings.region.as_deref().map_or(Partition::STANDARD, Partition::of)),
             limiter: Limiter::new(settings),
             budget: Budget::new(settings.quotas.changes()),
-            cache: tokio::sync::Mutex::default(),
+            cache: Mutex::default(),
+            refreshing: tokio::sync::Mutex::default(),
             writing: Mutex::default(),
         });
         accounts.insert(access, Arc::downgrade(&account));
         account
     }
 
-    /// All hosted zones of the account, or those with these `ids` if any are given, from a list not older than `age`.
+    /// All hosted zones of the account, or those with these `ids` if any are given. A list that is older than `age` is
+    /// refreshed if possible.
     pub(crate) async fn zones(&self, ids: &BTreeSet<String>, age: Duration) -> Result<Arc<[HostedZone]>, ApiError> {
-        let mut cache = self.cache.lock().await;
-        let fresh = |time: Instant| time.elapsed() <= age;
-        if !ids.is_empty() {
-            for id in ids {
-                if !cache.by_id.get(id).is_some_and(|(time, _)| fresh(*time)) {
-                    let zone = self.zone(id).await?;
-                    cache.by_id.insert(id.clone(), (Instant::now(), zone));
-                }
-            }
-            return Ok(ids.iter().filter_map(|id| cache.by_id.get(id)?.1.clone()).collect());
-        }
-        if let Some((_, zones)) = cache.all.as_ref().filter(|(time, _)| fresh(*time)) {
-            return Ok(zones.clone());
-        }
-        let mut found = Vec::new();
-        let mut marker = None;
-        for _ in 0..MAX_PAGES {
-            let page = self.list_zones(marker).await?;
-            ensure_complete(page.max_items)?;
-            found.extend(page.hosted_zones.iter().filter_map(hosted_zone));
-            marker = page.next_marker.filter(|_| page.is_truncated);
-            if marker.is_none() {
-                break;
-            }
-        }
-        let zones: Arc<[HostedZone]> = found.into();
-        cache.all = Some((Instant::now(), zones.clone()));
-        Ok(zones)
+        let refresh = |need| self.refresh_zones(ids, need);
+        self.cached(age, |cache, age| cache.zones(ids, age), refresh).await
     }
 
-    /// Tags of these zones, not older than `age`.
+    /// The tags of these zones. Those that are older than `age` are refreshed if possible.
     pub(crate) async fn tags(&self, ids: &BTreeSet<String>, age: Duration) -> Result<Tags, ApiError> {
-        let mut cache = self.cache.lock().await;
-        let known =
-            |cache: &HostedZoneCache, id: &String| cache.tags.get(id).is_some_and(|(time, _)| time.elapsed() <= age);
-        let missing: Vec<String> = ids.iter().filter(|id| !known(&cache, id)).cloned().collect();
+        let refresh = |need| self.refresh_tags(ids, age, need);
+        self.cached(age, |cache, age| cache.tags(ids, age), refresh).await
+    }
+
+    /// Looks up a value, after a refresh if it is older than `age`. The old value stays if Route 53 cannot supply a new
+    /// one: during an outage of us-east-1, it may accept only record changes.
+    async fn cached<T, F>(
+        &self,
+        age: Duration,
+        look_up: impl Fn(&HostedZoneCache, Duration) -> Option<T>,
+        refresh: impl FnOnce(Need) -> F,
+    ) -> Result<T, ApiError>
+    where
+        F: Future<Output = Result<(), ApiError>>,
+    {
+        let within = |age| look_up(&lock(&self.cache), age);
+        if let Some(fresh) = within(age) {
+            return Ok(fresh);
+        }
+        let _guard = self.refreshing.lock().await;
+        if let Some(fresh) = within(age) {
+            return Ok(fresh);
+        }
+        let old = within(Duration::MAX);
+        let need = if old.is_some() { Need::Optional } else { Need::Required };
+        match (refresh(need).await, old) {
+            (Ok(()), _) => {
+                within(Duration::MAX).ok_or_else(|| ApiError::Garbage("a hosted zone is missing".to_owned()))
+            }
+            (Err(error), Some(old)) if !error.is_denial() => {
+                warn!(?error, "cannot read the hosted zones or their tags; using the last result");
+                Ok(old)
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    async fn refresh_zones(&self, ids: &BTreeSet<String>, need: Need) -> Result<(), ApiError> {
+        if ids.is_empty() {
+            let zones = self.list_zones(need).await?;
+            lock(&self.cache).all = Some((Instant::now(), zones.into()));
+        }
+        for id in ids {
+            let zone = self.zone(id, need).await?;
+            lock(&self.cache).by_id.insert(id.clone(), (Instant::now(), zone));
+        }
+        Ok(())
+    }
+
+    async fn refresh_tags(&self, ids: &BTreeSet<String>, age: Duration, need: Need) -> Result<(), ApiError> {
+        let is_missing = |id: &&String| if_fresh(lock(&self.cache).tags.get(*id), age).is_none();
+        let missing: Vec<String> = ids.iter().filter(is_missing).cloned().collect();
         for ids in missing.chunks(MAX_TAG_RESOURCES) {
-            let response = self.call(Urgency::Background, READ_ATTEMPTS, |client| {
+            let response = self.call_as(need, Urgency::Background, |client| {
                 let request = client.list_tags_for_resources().resource_type(TagResourceType::Hostedzone);
                 request.set_resource_ids(Some(ids.to_vec())).send()
             });
@@ -188,20 +240,19 @@ impl Account {
             if sets.len() != ids.len() {
                 return Err(ApiError::Garbage(format!("tags of {} zones instead of {}", sets.len(), ids.len())));
             }
+            let mut cache = lock(&self.cache);
             for set in sets {
                 let tags = set.tags.iter().flatten();
                 let tags = tags.filter_map(|tag| Some((tag.key.clone()?, tag.value.clone().unwrap_or_default())));
                 cache.tags.insert(set.resource_id.clone().unwrap_or_default(), (Instant::now(), tags.collect_btree()));
             }
         }
-        let of = |id: &String| Some((id.clone(), cache.tags.get(id)?.1.clone()));
-        Ok(ids.iter().filter_map(of).collect())
+        Ok(())
     }
 
     /// The name servers that AWS gave a zone.
     pub(crate) async fn servers(&self, id: &str) -> Result<Vec<OwnerName>, ApiError> {
-        let mut cache = self.cache.lock().await;
-        if let Some(known) = cache.servers.get(id) {
+        if let Some(known) = lock(&self.cache).servers.get(id) {
             return Ok(known.clone());
         }
         let response = self.call(Urgency::Background, READ_ATTEMPTS, |client| client.get_hosted_zone().id(id).send());
@@ -209,13 +260,14 @@ impl Account {
         let names = set.iter().flat_map(DelegationSet::name_servers);
         let servers: Result<Vec<OwnerName>, _> = names.map(|server| parse_name(server)).collect();
         let servers = servers.map_err(|why| ApiError::Garbage(format!("a name server of zone {id}: {why}")))?;
-        cache.servers.insert(id.to_owned(), servers.clone());
+        lock(&self.cache).servers.insert(id.to_owned(), servers.clone());
         Ok(servers)
     }
 
     /// Forgets the list of zones.
     pub(crate) async fn forget_zones(&self) {
-        *self.cache.lock().await = HostedZoneCache::default();
+        let _guard = self.refreshing.lock().await;
+        *lock(&self.cache) = HostedZoneCache::default();
     }
 
     /// One page of at most `max` record sets, starting at `from` or at the first one.
@@ -321,18 +373,26 @@ impl Account {
         Ok(response.await?.change_info.is_some_and(|info| info.status == ChangeStatus::Insync))
     }
 
-    async fn list_zones(
-        &self,
-        marker: Option<String>,
-    ) -> Result<aws_sdk_route53::operation::list_hosted_zones::ListHostedZonesOutput, ApiError> {
-        let request =
-            |client: Client| client.list_hosted_zones().max_items(ZONES_PER_PAGE).set_marker(marker.clone()).send();
-        self.call(Urgency::Background, READ_ATTEMPTS, request).await
+    async fn list_zones(&self, need: Need) -> Result<Vec<HostedZone>, ApiError> {
+        let mut found = Vec::new();
+        let mut marker = None;
+        for _ in 0..MAX_PAGES {
+            let request =
+                |client: Client| client.list_hosted_zones().max_items(ZONES_PER_PAGE).set_marker(marker.clone()).send();
+            let page = self.call_as(need, Urgency::Background, request).await?;
+            ensure_complete(page.max_items)?;
+            found.extend(page.hosted_zones.iter().filter_map(hosted_zone));
+            marker = page.next_marker.filter(|_| page.is_truncated);
+            if marker.is_none() {
+                break;
+            }
+        }
+        Ok(found)
     }
 
     /// Gets a hosted zone by ID; `None` if it does not exist.
-    async fn zone(&self, id: &str) -> Result<Option<HostedZone>, ApiError> {
-        match self.call(Urgency::Background, READ_ATTEMPTS, |client| client.get_hosted_zone().id(id).send()).await {
+    async fn zone(&self, id: &str, need: Need) -> Result<Option<HostedZone>, ApiError> {
+        match self.call_as(need, Urgency::Background, |client| client.get_hosted_zone().id(id).send()).await {
             Ok(response) => match response.hosted_zone.as_ref().and_then(hosted_zone) {
                 Some(zone) => Ok(Some(zone)),
                 None => Err(ApiError::Garbage("the answer does not contain the requested zone".to_owned())),
@@ -353,6 +413,28 @@ impl Account {
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
         self.call_with(urgency, max_unanswered, request, ApiError::of).await
+    }
+
+    /// Makes a call that can safely be repeated, with as much patience as it is needed.
+    pub(crate) async fn call_as<T, E, F>(
+        &self,
+        need: Need,
+        urgency: Urgency,
+        request: impl Fn(Client) -> F,
+    ) -> Result<T, ApiError>
+    where
+        E: ProvideErrorMetadata + std::error::Error + 'static,
+        F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
+    {
+        let (attempts, limit) = match need {
+            Need::Required => (READ_ATTEMPTS, Duration::MAX),
+            Need::Optional => (1, OPTIONAL_TIMEOUT),
+        };
+        let limited = |client| {
+            let response = timeout(limit, request(client));
+            async { response.await.unwrap_or_else(|elapsed| Err(SdkError::timeout_error(elapsed))) }
+        };
+        self.call(urgency, attempts, limited).await
     }
 
     async fn connected(&self) -> Arc<Connection> {
@@ -438,6 +520,10 @@ impl Account {
             attempt += 1;
         }
     }
+}
+
+fn if_fresh<T>(entry: Option<&(Instant, T)>, age: Duration) -> Option<&T> {
+    entry.filter(|(time, _)| time.elapsed() <= age).map(|(_, value)| value)
 }
 
 fn hosted_zone(raw: &RawZone) -> Option<HostedZone> {

@@ -107,6 +107,11 @@ impl ApiError {
         }
     }
 
+    /// Whether an operator must correct the credentials or their permissions.
+    pub(crate) fn is_denial(&self) -> bool {
+        matches!(self, Self::Denied(_) | Self::Forbidden(_))
+    }
+
     /// Converts this into the provider-independent error.
     pub(crate) fn into_publish_error(self, apex: &OwnerName) -> PublishError {
         match self {

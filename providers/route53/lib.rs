@@ -221,7 +221,7 @@ impl Publisher for Route53 {
         self.check_not_delegated(&name.wanted.apex)?;
         self.with_translator(&name.wanted.apex, |translator| match name.routing_annotations() {
             Some(annotations) => translator.annotated(name, annotations, existing.is_some_and(has_foreign_records)),
-            None => translator.translate_with(name, translator.located(name, existing).sets),
+            None => translator.translate_with(name, translator.policy_sets(name, existing).sets),
         })
     }
 
@@ -240,7 +240,7 @@ impl Publisher for Route53 {
                 return translator.missing_managed_checks(name).into_iter().map(warning).collect();
             }
             let of_fields = name.policy.iter().flat_map(|policy| policy::added_field_limitations(policy));
-            of_fields.map(warning).chain(translator.located(name, existing).limitations).collect()
+            of_fields.map(warning).chain(translator.policy_sets(name, existing).limitations).collect()
         })
     }
 
@@ -285,9 +285,7 @@ impl Publisher for Route53 {
                 Ok(sets) => sets,
                 Err(error) => return Err(self.handle_error(error, apex).await),
             };
-            let parsed = self.parse_zone(apex, &zone.id, &sets).await;
-            let ParsedZone { current, stored_forms, foreign_sets } =
-                parsed.map_err(|error| error.into_publish_error(apex))?;
+            let ParsedZone { current, stored_forms, foreign_sets } = self.parse_zone(apex, &zone.id, &sets).await;
             let samples = read::samples(&current, &sets);
             let mut cache = self.cache();
             let cache = cache.entry(apex.clone()).or_default();

@@ -10,7 +10,7 @@ use aws_sdk_route53::{
 use mcdns_model::collections::CollectBTree as _;
 
 use crate::{
-    client::{Account, MAX_PAGES, READ_ATTEMPTS},
+    client::{Account, MAX_PAGES, Need},
     error::ApiError,
     limiter::Urgency,
 };
@@ -22,7 +22,7 @@ impl Account {
         let (mut found, mut marker) = (Vec::new(), None);
         for _ in 0..MAX_PAGES {
             let request = |client: Client| client.list_health_checks().set_marker(marker.clone()).send();
-            let page = self.call(urgency, READ_ATTEMPTS, request).await?;
+            let page = self.call_as(Need::Optional, urgency, request).await?;
             found.extend(page.health_checks);
             if !page.is_truncated {
                 return Ok(found);
@@ -62,7 +62,7 @@ impl Account {
                 _ => Ok(()),
             }
         };
-        self.call(Urgency::Change, READ_ATTEMPTS, request).await
+        self.call_as(Need::Optional, Urgency::Change, request).await
     }
 
     /// Returns the IDs, out of at most ten, of the checks that have a tag with this key.
@@ -71,7 +71,7 @@ impl Account {
             let request = client.list_tags_for_resources().resource_type(TagResourceType::Healthcheck);
             request.set_resource_ids(Some(ids.to_vec())).send()
         };
-        let sets = self.call(Urgency::Change, READ_ATTEMPTS, request).await?.resource_tag_sets.into_iter();
+        let sets = self.call_as(Need::Optional, Urgency::Change, request).await?.resource_tag_sets.into_iter();
         let tagged = sets.filter(|set| set.tags().iter().any(|tag| tag.key() == Some(key)));
         Ok(tagged.filter_map(|set| set.resource_id).collect_btree())
     }
@@ -82,6 +82,6 @@ impl Account {
             let request = client.change_tags_for_resource().resource_type(TagResourceType::Healthcheck);
             request.resource_id(id).set_add_tags(Some(tags.collect())).send()
         };
-        self.call(Urgency::Change, READ_ATTEMPTS, request).await.map(drop)
+        self.call_as(Need::Optional, Urgency::Change, request).await.map(drop)
     }
 }

@@ -12,6 +12,8 @@
 //! the apex. The call that creates a check also sets the reference, so a crash cannot leave an unrecognised check. Tags
 //! are only informative. A reference ends in a random part, because AWS does not allow its reuse.
 //!
+//! Record changes do not depend on the calls for checks. If the checks cannot be listed, the last listing stays in use.
+//!
 //! A check is deleted only if no record set in the hosted zone uses it, and the change that removed its last use has
 //! propagated.
 //!
@@ -22,6 +24,7 @@
 mod calls;
 mod config;
 mod creation;
+mod unlisted;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +57,8 @@ pub(crate) const MANAGED_CHECK: &str = "mcdns/health-check";
 /// The prefix of the set identifier of every record set with a managed check. It lets mcdns find and clean up the
 /// checks after `managedHealthChecks` is turned off.
 pub(crate) const CHECKED: &str = "checked/";
+/// Followed by the ID, this is the description of a check that a set uses, but that could not be listed.
+const UNLISTED: &str = "unlisted id=";
 const MANAGER_TAG: &str = "mcdns.io/manager";
 /// How long to wait before retrying a creation that Route 53 has refused. Retries are costly: at the quota, each may
 /// create some of a name's checks and then delete them again.
@@ -80,7 +85,7 @@ pub(crate) struct Checks {
     /// The checks that must not be deleted, because sets of other writers or sets with an explicit check ID used them
     /// at the last read.
     pinned: BTreeSet<String>,
-    /// Why checks cannot be listed.
+    /// Why the last listing has failed. Until one succeeds, no check is created or deleted.
     list_error: Option<String>,
     /// When and why Route 53 refused to create a check, by description. The key `None` applies to all checks.
     refusals: SortedMap<Option<String>, (Instant, String)>,
@@ -93,7 +98,11 @@ pub(crate) struct Checks {
 
 /// The description of each managed check, by ID.
 #[derive(Debug, Default)]
-pub(crate) struct Descriptions(BTreeMap<String, String>);
+pub(crate) struct Descriptions {
+    by_id: BTreeMap<String, String>,
+    /// Whether the last listing has failed, so that `by_id` may lack checks.
+    is_partial: bool,
+}
 
 impl Descriptions {
     /// Replaces the ID of a set's managed check by its description. If the user gave the ID explicitly in a
@@ -101,10 +110,14 @@ impl Descriptions {
     pub(crate) fn describe(&self, set: &mut RecordSet) {
         let is_checked = set.identifier.as_ref().is_some_and(|identifier| identifier.starts_with(CHECKED));
         let id = set.properties.get(HEALTH_CHECK).filter(|_| is_checked);
-        if let Some(description) = id.and_then(|id| self.0.get(id)) {
-            set.properties.remove(HEALTH_CHECK);
-            set.properties.insert(MANAGED_CHECK.to_owned(), description.clone());
-        }
+        let Some(id) = id else { return };
+        let description = match self.by_id.get(id) {
+            Some(description) => description.clone(),
+            None if self.is_partial => format!("{UNLISTED}{id}"),
+            None => return,
+        };
+        set.properties.remove(HEALTH_CHECK);
+        set.properties.insert(MANAGED_CHECK.to_owned(), description);
     }
 }
 
@@ -116,11 +129,10 @@ impl Checks {
 
     /// Returns the reason why a group's checks cannot be listed or created, if there is one.
     pub(crate) fn unavailable_reason(&self, group: &Group) -> Option<String> {
-        descriptions(group).find_map(|description| {
+        descriptions(group).filter(|description| !self.ids.contains_key(*description)).find_map(|description| {
             let refusals = [None, Some(description.clone())].into_iter().filter_map(|key| self.refusals.get(&key));
             let mut refusals = refusals.filter(|(at, _)| at.elapsed() < REFUSAL_LIFETIME);
-            let refusal = refusals.next().filter(|_| !self.ids.contains_key(description));
-            self.list_error.as_ref().or(refusal.map(|(_, why)| why)).cloned()
+            self.list_error.as_ref().or(refusals.next().map(|(_, why)| why)).cloned()
         })
     }
 
@@ -135,7 +147,7 @@ impl Checks {
             *uses.entry(description).or_default() += 1;
         }
         let ids = sets.iter().filter_map(ResourceRecordSet::health_check_id).filter(|id| {
-            let left = known.0.get(*id).and_then(|description| uses.get_mut(description)).filter(|left| **left > 0);
+            let left = known.by_id.get(*id).and_then(|description| uses.get_mut(description)).filter(|left| **left > 0);
             left.map(|left| *left -= 1).is_none()
         });
         self.pinned = ids.map(str::to_owned).collect_btree();
@@ -162,10 +174,13 @@ impl Checks {
 
     /// The next checks to delete. Retired ones come first, so that few are retired at any time.
     fn unused(&self, zone: &CurrentZone) -> Vec<String> {
-        let groups = zone.names.values().map(|current_name| &current_name.group);
-        let used: SortedSet<&String> = groups.flat_map(descriptions).filter_map(|text| self.ids.get(text)).collect();
+        let sets = zone.names.values().flat_map(|current_name| current_name.group.sets());
+        let used: SortedSet<&str> = sets.filter_map(|set| managed_id(set, &self.ids)).collect();
         let all = self.existing.intersection(&self.retired).chain(self.existing.difference(&self.retired));
-        all.filter(|id| !used.contains(id) && !self.pinned.contains(*id)).take(MAX_DELETIONS).cloned().collect()
+        all.filter(|id| !used.contains(&id.as_str()) && !self.pinned.contains(*id))
+            .take(MAX_DELETIONS)
+            .cloned()
+            .collect()
     }
 }
 
@@ -180,8 +195,9 @@ impl Route53 {
 
     /// The descriptions of a zone's checks, as far as they are known.
     pub(crate) fn descriptions(&self, apex: &OwnerName) -> Descriptions {
-        self.with_checks(apex, |checks| {
-            Descriptions(checks.ids.iter().map(|(text, id)| (id.clone(), text.clone())).collect_btree())
+        self.with_checks(apex, |checks| Descriptions {
+            by_id: checks.ids.iter().map(|(text, id)| (id.clone(), text.clone())).collect_btree(),
+            is_partial: checks.list_error.is_some(),
         })
     }
 
@@ -192,32 +208,39 @@ impl Route53 {
         apex: &OwnerName,
         hosted_zone: &str,
         sets: &[ResourceRecordSet],
-    ) -> Result<ParsedZone, ApiError> {
+    ) -> ParsedZone {
         let is_checked = |set: &ResourceRecordSet| set.set_identifier().is_some_and(|one| one.starts_with(CHECKED));
         let has_some = self.with_checks(apex, |checks| !checks.existing.is_empty());
         if !(self.settings.managed_health_checks || has_some || sets.iter().any(is_checked)) {
-            return Ok(read::parse_zone(&self.registry, apex, sets, &Descriptions::default()));
+            return read::parse_zone(&self.registry, apex, sets, &Descriptions::default());
         }
         let _guard = self.checking.lock().await;
         self.with_checks(apex, |checks| {
             hosted_zone.clone_into(&mut checks.hosted_zone);
             checks.retire(self.retired_checks(apex, sets));
         });
-        match self.list_checks(Urgency::Background, apex).await {
-            Err(ApiError::Forbidden(message)) => {
-                let why = format!("health checks cannot be listed: {message}");
-                self.with_checks(apex, |checks| checks.list_error = Some(why));
-            }
-            other => other?,
+        if let Err(error) = self.list_checks(Urgency::Background, apex).await {
+            let error = error.into_publish_error(apex);
+            warn!(publisher = self.name, zone = %apex, %error, "cannot list health checks");
         }
         let known = self.descriptions(apex);
         let parsed = read::parse_zone(&self.registry, apex, sets, &known);
         self.with_checks(apex, |checks| checks.pin(sets, &parsed.current, &known));
-        Ok(parsed)
+        parsed
     }
 
+    /// Lists the zone's checks, or records why that is impossible.
     async fn list_checks(&self, urgency: Urgency, apex: &OwnerName) -> Result<(), ApiError> {
-        let mut listed = self.account.health_checks(urgency).await?;
+        let mut listed = match self.account.health_checks(urgency).await {
+            Ok(listed) => listed,
+            // The caller tries again after a pause.
+            Err(error @ ApiError::Throttled(_)) if urgency == Urgency::Change => return Err(error),
+            Err(error) => {
+                let why = format!("health checks cannot be listed: {}", error.clone().into_publish_error(apex));
+                self.with_checks(apex, |checks| checks.list_error = Some(why));
+                return Err(error);
+            }
+        };
         self.with_checks(apex, |checks| {
             let managers = self.settings.ownership.former_owners.iter().map(String::as_str);
             let managers = managers.chain([self.manager.as_str()]);
@@ -251,7 +274,7 @@ impl Route53 {
         zone: &CurrentZone,
         leadership: &dyn Leadership,
     ) -> bool {
-        if !self.checks().get(apex).is_some_and(|checks| checks.needs_maintenance) {
+        if !self.checks().get(apex).is_some_and(|checks| checks.needs_maintenance && checks.list_error.is_none()) {
             return false;
         }
         let Some(_guard) = self.checking.try_lock().ok().filter(|_| self.has_spare(Kind::DeleteCheck)) else {
@@ -366,8 +389,16 @@ enum Progress {
     Waiting,
 }
 
+/// The descriptions of a group's checks, except the unlisted ones.
 fn descriptions(group: &Group) -> impl Iterator<Item = &String> {
-    group.sets().iter().filter_map(|set| set.properties.get(MANAGED_CHECK))
+    let all = group.sets().iter().filter_map(|set| set.properties.get(MANAGED_CHECK));
+    all.filter(|description| !description.starts_with(UNLISTED))
+}
+
+/// The ID of a set's managed check, given the ID for each description.
+pub(crate) fn managed_id<'a>(set: &'a RecordSet, ids: &'a BTreeMap<String, String>) -> Option<&'a str> {
+    let description = set.properties.get(MANAGED_CHECK)?;
+    description.strip_prefix(UNLISTED).or_else(|| ids.get(description).map(String::as_str))
 }
 
 /// The start of the caller references of a zone's checks. With the random part, they have 55 of 64 possible characters.

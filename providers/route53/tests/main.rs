@@ -15,6 +15,7 @@ mod policies;
 mod private_addresses;
 mod quotas;
 mod records;
+mod recovery;
 mod refusals;
 mod routing;
 mod rule_failover;

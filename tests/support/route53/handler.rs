@@ -36,6 +36,8 @@ const ZONES_PER_PAGE: usize = 100;
 const SETS_PER_PAGE: usize = 300;
 /// Maximum resources per request (`ListTagsForResources`, "`ResourceIds`").
 const RESOURCES_PER_CALL: usize = 10;
+/// The actions that [`Route53::accept_only_record_changes`](super::Route53::accept_only_record_changes) leaves working.
+const RECORD_ACTIONS: [&str; 4] = ["ChangeResourceRecordSets", "GetChange", "GetHostedZone", "ListResourceRecordSets"];
 
 /// The error that makes hyper drop a connection.
 #[derive(Debug)]
@@ -130,7 +132,8 @@ fn execute(inner: &mut Inner, request: &ParsedRequest) -> (Result<String, ApiErr
     let identity = inner.sessions.get(&key).cloned().unwrap_or(key);
     let id_of = |kind: &str| request.path.get(2).filter(|_| request.path[1] == kind).cloned();
     let (zone_id, change_id) = (id_of("hostedzone"), id_of("change"));
-    let fault = inner.fault(action);
+    let is_down = inner.accepts_only_record_changes && sts_form.is_none() && !RECORD_ACTIONS.contains(&action);
+    let fault = if is_down { Some(Fault::ServiceUnavailable) } else { inner.fault(action) };
     let error = match &fault {
         Some(fault) => injected_error(fault, &identity, action, zone_id.as_deref()),
         None if sts_form.is_none() && inner.is_throttled(action) => Some(ApiError::throttled()),

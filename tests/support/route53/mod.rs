@@ -148,6 +148,7 @@ struct Inner {
     revoked: Vec<String>,
     /// The IAM policy of all callers. `None` allows everything.
     policy: Option<Policy>,
+    accepts_only_record_changes: bool,
     pending: Duration,
     busy_for: Duration,
     rate: Option<u32>,
@@ -402,6 +403,12 @@ impl Route53 {
         };
     }
 
+    /// Models accelerated recovery during an outage of us-east-1. Record sets can be listed and changed, and a change or
+    /// a hosted zone can be read by its ID. All other calls to Route 53 get `ServiceUnavailable`.
+    pub fn accept_only_record_changes(&self, is_on: bool) {
+        self.lock().accepts_only_record_changes = is_on;
+    }
+
     /// Removes all scheduled faults.
     pub fn clear_faults(&self) {
         self.lock().faults.clear();
@@ -436,6 +443,7 @@ impl Inner {
             sessions: BTreeMap::new(),
             revoked: Vec::new(),
             policy: None,
+            accepts_only_record_changes: false,
             pending: Duration::ZERO,
             busy_for: Duration::ZERO,
             rate: None,
