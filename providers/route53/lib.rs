@@ -148,6 +148,7 @@ struct ZoneCache {
     delegation: Option<OwnerName>,
     /// See [`Publisher::hiding_zones`].
     hiding: Vec<OwnerName>,
+    unlisted_locations: properties::UnlistedLocations,
     stored_forms: StoredForms,
     foreign_sets: SortedMap<OwnerName, Vec<(RecordSet, Ownership)>>,
     /// The number of consecutive write conflicts at each name.
@@ -287,6 +288,7 @@ impl Publisher for Route53 {
             };
             let ParsedZone { current, stored_forms, foreign_sets } = self.parse_zone(apex, &zone.id, &sets).await;
             let samples = read::samples(&current, &sets);
+            let unlisted_locations = properties::UnlistedLocations::of(&current);
             let mut cache = self.cache();
             let cache = cache.entry(apex.clone()).or_default();
             let forbidden = std::mem::take(&mut cache.forbidden);
@@ -297,6 +299,7 @@ impl Publisher for Route53 {
                 negative_ttl: read::negative_ttl(&sets),
                 delegation,
                 hiding,
+                unlisted_locations,
                 stored_forms,
                 foreign_sets,
                 outdated: SortedMap::new(),
@@ -422,8 +425,17 @@ impl Route53 {
     fn with_translator<T>(&self, apex: &OwnerName, translate: impl FnOnce(Translator<'_>) -> T) -> T {
         let (cache, checks) = (self.cache(), self.checks());
         let (zone, checks) = (cache.get(apex).and_then(|cache| cache.zone.as_ref()), checks.get(apex));
+        let unlisted_locations = cache.get(apex).map(|cache| &cache.unlisted_locations);
         let (limits, partition) = (self.limits, self.account.partition());
-        translate(Translator { settings: &self.settings, registry: &self.registry, limits, partition, zone, checks })
+        translate(Translator {
+            settings: &self.settings,
+            registry: &self.registry,
+            limits,
+            partition,
+            zone,
+            checks,
+            unlisted_locations,
+        })
     }
 
     /// The hosted zone for an apex, from a list that is not older than `age`; if the list lacks it, it is requested

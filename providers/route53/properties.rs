@@ -7,7 +7,7 @@ use mcdns_model::{
     check::shorten,
     discovery::{RoutingKind, SetClients, UnknownPlace},
 };
-use mcdns_plan::RecordSet;
+use mcdns_plan::{CurrentName, CurrentZone, RecordSet};
 
 use crate::wire::{
     CIDR_COLLECTION, CIDR_LOCATION, CONTINENT, COUNTRY, FAILOVER, GEOPROXIMITY_BIAS, GEOPROXIMITY_COORDINATES,
@@ -53,6 +53,28 @@ impl Origin {
     }
 }
 
+/// The locations that a hosted zone has and the built-in lists lack. Route 53 has accepted them, so they are valid.
+#[derive(Debug, Default)]
+pub(crate) struct UnlistedLocations(Vec<BTreeMap<String, String>>);
+
+impl UnlistedLocations {
+    pub(crate) fn of(zone: &CurrentZone) -> Self {
+        let sets = zone.names.values().flat_map(CurrentName::all_sets);
+        let mut unlisted = Self::default();
+        for (set, _) in sets {
+            let location = SetClients::of(&set.properties);
+            if location.check().is_err() && !unlisted.contains(location) {
+                unlisted.0.push(set.properties.clone());
+            }
+        }
+        unlisted
+    }
+
+    fn contains(&self, location: SetClients<'_>) -> bool {
+        self.0.iter().any(|properties| SetClients::of(properties) == location)
+    }
+}
+
 pub(crate) fn policy(set: &RecordSet) -> Option<RoutingKind> {
     RoutingKind::of(&set.properties)
 }
@@ -66,6 +88,7 @@ pub(crate) fn is_true(value: &str) -> bool {
 pub(crate) fn take_policy(
     rest: &mut BTreeMap<String, String>,
     origin: Origin,
+    unlisted: Option<&UnlistedLocations>,
 ) -> Result<BTreeMap<String, String>, String> {
     rest.retain(|name, value| name != MULTI_VALUE || value != "false");
     if let [one, other, ..] = RoutingKind::all_in(rest).map(RoutingKind::as_str).collect::<Vec<_>>()[..] {
@@ -93,7 +116,10 @@ pub(crate) fn take_policy(
         let canonical = canonical.map_err(|valid| origin.wrong_value(&name, &value, &format!("write {valid}")))?;
         taken.insert(name, canonical);
     }
-    if let Err(UnknownPlace { property, help }) = SetClients::of(&taken).check() {
+    let location = SetClients::of(&taken);
+    if let Err(UnknownPlace { property, help }) = location.check()
+        && !unlisted.is_some_and(|unlisted| unlisted.contains(location))
+    {
         return Err(origin.wrong_value(property, taken.get(property).map_or("", String::as_str), &help));
     }
     Ok(taken)

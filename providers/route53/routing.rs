@@ -97,7 +97,7 @@ impl Translator<'_> {
         if set.identifier.as_ref().is_some_and(|identifier| identifier.len() > MAX_IDENTIFIER) {
             return Err(format!("it is longer than {MAX_IDENTIFIER} characters"));
         }
-        let properties = take_policy(rest, origin)?;
+        let properties = take_policy(rest, origin, self.unlisted_locations)?;
         let plain = RecordSet { properties, ..set.clone() };
         if let (None, Some(policy)) = (&plain.identifier, policy(&plain)) {
             return Err(format!("{} routing needs a setIdentifier", policy.as_str()));

@@ -29,7 +29,7 @@ use crate::{
     batch::{Limits, Size},
     checks::Checks,
     nested,
-    properties::Origin,
+    properties::{Origin, UnlistedLocations},
     settings::Settings,
     wire::{EVALUATE, HEALTH_CHECK, TARGET_ZONE, WEIGHT, encode},
     zones::HostedZone,
@@ -58,6 +58,8 @@ pub(crate) struct Translator<'a> {
     pub zone: Option<&'a HostedZone>,
     /// `None` until the zone has been read.
     pub checks: Option<&'a Checks>,
+    /// `None` until the zone has been read.
+    pub unlisted_locations: Option<&'a UnlistedLocations>,
 }
 
 impl Translator<'_> {

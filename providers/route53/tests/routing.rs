@@ -193,6 +193,32 @@ async fn every_country_of_route_53_is_accepted() {
 }
 
 #[rstest]
+#[tokio::test]
+async fn both_codes_of_crimea_and_sevastopol_are_accepted(#[values("11", "20", "40", "43")] code: &str) {
+    let entry =
+        format!("app 60 A 192.0.2.1; a aws/geolocation-country-code=UA aws/geolocation-subdivision-code={code}");
+    let fixture = Fixture::new();
+    publish(&mut fixture.writer(&json!({})), &[&entry]).await;
+    assert_eq!(fixture.lines(), ["app.example.com. A [a] 192.0.2.1"]);
+}
+
+#[rstest]
+#[case::in_the_hosted_zone("ON", 1)]
+#[case::nowhere("QC", 0)]
+#[tokio::test]
+async fn a_location_of_the_hosted_zone_need_not_be_in_the_built_in_list(#[case] code: &str, #[case] changes: usize) {
+    let fixture = Fixture::new();
+    let ontario = Routing::GeoLocation { continent: None, country: Some("CA".into()), subdivision: Some("ON".into()) };
+    let existing = RecordSet::new("other.example.com", "A", 60, &["192.0.2.9"]).routed("a", ontario);
+    fixture.service.put_foreign(&fixture.zone, existing);
+    let entry =
+        format!("app 60 A 192.0.2.1; a aws/geolocation-country-code=CA aws/geolocation-subdivision-code={code}");
+    let records = RoutedRecords::of(&name(APEX), &[&entry]).expect("records");
+    let plan = fixture.writer(&json!({})).zone.preview(&records, Timestamp(0)).await.expect("a plan");
+    assert_eq!(plan.changes.len(), changes, "{}", skipped(&plan));
+}
+
+#[rstest]
 #[case::multivalue(
     &["app 60 A 192.0.2.1; a aws/multi-value-answer=", "app 60 A 192.0.2.2; a aws/multi-value-answer="],
     &["A [a/192.0.2.1] 192.0.2.1", "A [a/192.0.2.2] 192.0.2.2"]

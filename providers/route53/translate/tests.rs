@@ -60,8 +60,15 @@ fn group(
     wanted: &WantedName,
     limits: Limits,
 ) -> Result<Group, Unpublishable> {
-    let translator =
-        Translator { settings, registry, limits, partition: Partition::STANDARD, zone: None, checks: None };
+    let translator = Translator {
+        settings,
+        registry,
+        limits,
+        partition: Partition::STANDARD,
+        zone: None,
+        checks: None,
+        unlisted_locations: None,
+    };
     Ok(translator.translate(&wanted.clone().into())?.group)
 }
 

@@ -19,7 +19,8 @@ const DEFAULT_LOCATION: &str = "*";
 pub const UNLOCATED_COUNTRIES: [&str; 4] = ["BV", "CX", "EH", "HM"];
 const US_STATES: &str = "AK AL AR AZ CA CO CT DC DE FL GA HI IA ID IL IN KS KY LA MA MD ME MI MN MO MS MT NC ND NE NH NJ \
                          NM NV NY OH OK OR PA RI SC SD TN TX UT VA VT WA WI WV WY";
-const UA_REGIONS: &str = "05 07 09 12 14 18 21 23 26 30 32 35 40 43 46 48 51 53 56 59 61 63 65 68 71 74 77";
+/// For Crimea and Sevastopol, `ListGeoLocations` has returned 11 and 20, and ISO 3166-2 has 43 and 40.
+const UA_REGIONS: &str = "05 07 09 11 12 14 18 20 21 23 26 30 32 35 40 43 46 48 51 53 56 59 61 63 65 68 71 74 77";
 
 /// The clients that Route 53 may answer with a record set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

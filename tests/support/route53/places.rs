@@ -34,13 +34,15 @@ const CONTINENTS: [(&str, &str, &str); 7] = [
 ];
 
 /// The subdivisions of ISO 3166-2. Route 53 lists the territories of the United States as countries.
+///
+/// `ListGeoLocations` has also returned 11 for Crimea and 20 for Sevastopol.
 const SUBDIVISIONS: [(&str, &str); 2] = [
     (
         "US",
         "AK AL AR AZ CA CO CT DC DE FL GA HI IA ID IL IN KS KY LA MA MD ME MI MN MO MS MT NC ND NE NH NJ NM NV NY OH \
          OK OR PA RI SC SD TN TX UT VA VT WA WI WV WY",
     ),
-    ("UA", "05 07 09 12 14 18 21 23 26 30 32 35 40 43 46 48 51 53 56 59 61 63 65 68 71 74 77"),
+    ("UA", "05 07 09 11 12 14 18 20 21 23 26 30 32 35 40 43 46 48 51 53 56 59 61 63 65 68 71 74 77"),
 ];
 
 /// The regions (API reference, `ResourceRecordSet`), with the approximate latitude and longitude of their cities.
