@@ -16,11 +16,15 @@ use std::{
 use mcdns_aws::Partition;
 use mcdns_dns::OwnerName;
 
-/// The domain of `CloudFront`, whose distributions do not support `EvaluateTargetHealth`.
-const CLOUDFRONT: &str = "cloudfront.net";
+/// The domains of `CloudFront`, whose distributions do not support `EvaluateTargetHealth`.
+const CLOUDFRONT: [&str; 2] = ["cloudfront.net", "cloudfront.cn"];
 
-/// The suffixes and hosted zones of global services.
-const GLOBAL: [(&str, &str); 2] = [("awsglobalaccelerator.com", "Z2BJ6XQ5FK7U4H"), (CLOUDFRONT, "Z2FDTNDATAQYW2")];
+/// The suffixes and hosted zones of global services, each with a region of its partition.
+const GLOBAL: [(&str, &str, &str); 3] = [
+    ("awsglobalaccelerator.com", "Z2BJ6XQ5FK7U4H", "us-east-1"),
+    (CLOUDFRONT[0], "Z2FDTNDATAQYW2", "us-east-1"),
+    (CLOUDFRONT[1], "Z3RFFRIM2A3IF5", "cn-northwest-1"),
+];
 
 /// Region; zones of Application and Classic load balancers, Network load balancers, interface endpoints, API Gateways.
 #[rustfmt::skip]
@@ -78,7 +82,7 @@ static ZONES: LazyLock<HashMap<OwnerName, (&'static str, Partition)>> = LazyLock
         ];
         suffixes.into_iter().zip(zones.map(|zone| (zone, partition)))
     });
-    let global = GLOBAL.iter().map(|(suffix, zone)| ((*suffix).to_owned(), (*zone, Partition::STANDARD)));
+    let global = GLOBAL.iter().map(|(suffix, zone, region)| ((*suffix).to_owned(), (*zone, Partition::of(region))));
     let all = regional.chain(global).filter(|(_, (zone, _))| !zone.is_empty());
     all.filter_map(|(suffix, zone)| Some((OwnerName::parse(&suffix).ok()?, zone))).collect()
 });
@@ -101,7 +105,7 @@ pub(crate) fn zone_of<'a>(host: &OwnerName, from: Partition, more: &'a BTreeMap<
 
 /// True for a distribution of `CloudFront`. An alias to one cannot evaluate its health, or be in a private hosted zone.
 pub(crate) fn is_cloudfront(host: &OwnerName) -> bool {
-    OwnerName::parse(CLOUDFRONT).is_ok_and(|suffix| host.is_below(&suffix))
+    CLOUDFRONT.iter().any(|domain| OwnerName::parse(domain).is_ok_and(|suffix| host.is_below(&suffix)))
 }
 
 /// Whether an alias can inherit the health of the backends. API Gateway, interface endpoints and S3 accept
@@ -124,10 +128,12 @@ mod tests {
 
     #[test]
     fn every_suffix_of_the_table_gives_its_zone() {
-        assert_eq!(ZONES.len(), 133);
-        for (suffix, (id, _)) in &*ZONES {
-            assert_eq!(zone(&format!("foo.{suffix}")).as_deref(), Some(*id));
-            assert_eq!(zone(&format!("dualstack.a.b.{suffix}.")).as_deref(), Some(*id));
+        assert_eq!(ZONES.len(), 134);
+        for (suffix, (id, partition)) in &*ZONES {
+            for host in [format!("foo.{suffix}"), format!("dualstack.a.b.{suffix}.")] {
+                let host = OwnerName::parse(&host).expect("a name");
+                assert_eq!(zone_of(&host, *partition, &BTreeMap::new()), Some(*id));
+            }
         }
     }
 
@@ -171,6 +177,7 @@ mod tests {
     fn cloudfront_is_recognised() {
         let name = |text| OwnerName::parse(text).expect("a name");
         assert!(is_cloudfront(&name("d111.cloudfront.net")));
+        assert!(is_cloudfront(&name("d111.cloudfront.cn")));
         assert!(!is_cloudfront(&name("a.us-east-1.elb.amazonaws.com")));
     }
 }

@@ -262,6 +262,8 @@ async fn a_name_that_a_private_child_zone_hides_is_reported(#[case] kind: &str, 
 
 #[rstest]
 #[case("cn-north-1", "cn-northwest-1.elb.amazonaws.com.cn", "us-east-2.elb.amazonaws.com", "Z3AADJGX6KTTL2")]
+#[case("cn-north-1", "cloudfront.cn", "cloudfront.net", "Z2FDTNDATAQYW2")]
+#[case("eu-west-1", "cloudfront.net", "cloudfront.cn", "Z3RFFRIM2A3IF5")]
 #[case("us-gov-east-1", "us-gov-west-1.elb.amazonaws.com", "awsglobalaccelerator.com", "Z2BJ6XQ5FK7U4H")]
 #[case("eu-west-1", "us-west-1.elb.amazonaws.com", "cn-north-1.elb.amazonaws.com.cn", "Z1GDH35T77C1KE")]
 #[tokio::test]

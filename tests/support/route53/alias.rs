@@ -7,6 +7,8 @@ use super::name::Name;
 
 /// `CloudFront`, which does not support `EvaluateTargetHealth`.
 pub(super) const CLOUDFRONT: &str = "Z2FDTNDATAQYW2";
+/// `CloudFront` in China.
+const CLOUDFRONT_CHINA: &str = "Z3RFFRIM2A3IF5";
 /// AWS Global Accelerator.
 const ACCELERATOR: &str = "Z2BJ6XQ5FK7U4H";
 /// Elastic Beanstalk in us-east-2, which neither mcdns nor external-dns knows.
@@ -61,6 +63,7 @@ pub(super) fn zone_contains(zone_id: &str, name: &Name) -> Option<bool> {
     let below = |suffix: &str| Name::parse(suffix).is_ok_and(|suffix| name != &suffix && name.is_at_or_below(&suffix));
     match zone_id {
         CLOUDFRONT => Some(below("cloudfront.net")),
+        CLOUDFRONT_CHINA => Some(below("cloudfront.cn")),
         ACCELERATOR => Some(below("awsglobalaccelerator.com")),
         BEANSTALK => Some(below("us-east-2.elasticbeanstalk.com")),
         _ => {
@@ -80,9 +83,16 @@ pub(super) fn zone_contains(zone_id: &str, name: &Name) -> Option<bool> {
     }
 }
 
+pub(super) fn is_cloudfront(zone_id: &str) -> bool {
+    [CLOUDFRONT, CLOUDFRONT_CHINA].contains(&zone_id)
+}
+
 /// Whether a hosted zone in the partition of `region` may have an alias into one of Amazon's zones.
 pub(super) fn is_reachable(zone_id: &str, region: &str) -> bool {
     let partition = |region: &str| ["cn-", "us-gov-"].into_iter().find(|prefix| region.starts_with(prefix));
+    if zone_id == CLOUDFRONT_CHINA {
+        return partition(region) == Some("cn-");
+    }
     let target = ZONES.iter().find(|(_, zones)| zones.contains(&zone_id)).and_then(|(region, _)| partition(region));
     partition(region) == target
 }

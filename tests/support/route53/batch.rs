@@ -199,7 +199,7 @@ fn parse_alias(target: &Element) -> Result<AliasTarget, ApiError> {
     let evaluate_target_health = text("EvaluateTargetHealth") == "true";
     let name = Name::parse(text("DNSName")).map_err(|problem| ApiError::invalid_batch(&[problem]))?.escaped();
     // Rule 27: a CloudFront alias cannot evaluate target health (API reference, `AliasTarget`).
-    if evaluate_target_health && zone_id == alias::CLOUDFRONT {
+    if evaluate_target_health && alias::is_cloudfront(&zone_id) {
         return Err(ApiError::invalid_batch(&[format!(
             "EvaluateTargetHealth is not supported for an alias that targets {name} in zone {zone_id}"
         )]));

@@ -37,7 +37,7 @@ pub(in crate::route53) fn validate(zone: &Zone, change: &Change) -> Vec<String> 
         problems.push(format!("RRSet of type NS with DNS name {} is not permitted as a wildcard", set.name));
     }
     // Rule 28: a private zone has no CloudFront alias (API reference, `AliasTarget`).
-    if let Some(alias) = set.alias.as_ref().filter(|alias| zone.private && alias.zone_id == alias::CLOUDFRONT) {
+    if let Some(alias) = set.alias.as_ref().filter(|alias| zone.private && alias::is_cloudfront(&alias.zone_id)) {
         problems.push(format!("An alias that targets {} is not permitted in a private hosted zone", alias.name));
     }
     problems.extend(validate_values(set));
