@@ -43,6 +43,9 @@ pub enum Content {
     Alias(OwnerName),
 }
 
+/// The property of an alias that has Route 53's `EvaluateTargetHealth`.
+pub(super) const EVALUATE_TARGET_HEALTH: &str = "aws/evaluate-target-health";
+
 pub(super) const ADDRESS_TYPES: [RecordType; 3] = [RecordType::A, RecordType::AAAA, RecordType::CNAME];
 
 /// Returns A for the address family (A, AAAA and CNAME), and any other type unchanged.
@@ -131,9 +134,7 @@ impl Group {
     /// it, so that they still follow the health checks of the sets that they point to.
     pub fn ignore_target_health(&mut self, apex: &OwnerName) {
         for set in self.sets.iter_mut().filter(|set| matches!(&set.content, Content::Alias(to) if !to.is_below(apex))) {
-            set.properties
-                .entry("aws/evaluate-target-health".to_owned())
-                .and_modify(|value| *value = false.to_string());
+            set.properties.entry(EVALUATE_TARGET_HEALTH.to_owned()).and_modify(|value| *value = false.to_string());
         }
     }
 
@@ -188,7 +189,7 @@ impl RecordSet {
 
     /// The properties, without those that only describe an alias.
     pub fn routing_properties(&self) -> impl Iterator<Item = (&String, &String)> {
-        let alias_properties = ["alias", "aws/evaluate-target-health", "aws/target-hosted-zone"];
+        let alias_properties = ["alias", EVALUATE_TARGET_HEALTH, "aws/target-hosted-zone"];
         self.properties.iter().filter(move |(name, _)| !alias_properties.contains(&name.as_str()))
     }
 

@@ -3,7 +3,10 @@
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 
-use super::{Change, Content, CurrentName, Group, HeldChanges, HeldWhy, Ownership, RecordSet, type_family};
+use super::{
+    Change, Content, CurrentName, Group, HeldChanges, HeldWhy, Ownership, RecordSet, group::EVALUATE_TARGET_HEALTH,
+    type_family,
+};
 
 /// A previous writer's CNAME that a change would turn into addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,24 +27,33 @@ pub fn flattened_cnames<'a>(current: &'a CurrentName, change: &'a Change) -> imp
 }
 
 impl HeldChanges {
-    /// Says why the changes are held, and names the first CNAME that a takeover would turn into addresses.
+    /// Says why the changes are held. For a takeover, it also names the first CNAME that would become addresses, or the
+    /// first alias that would lose its target health.
     pub fn summary(&self) -> String {
         let is_takeover = matches!(self.why, HeldWhy::FormerOwner { .. });
-        let mut flattened = self.changes.iter().filter_map(|change| {
-            let target = change.before()?.group.sets().iter().find_map(|set| flattened_target(set, change))?;
-            Some((change.owner(), target))
-        });
-        match flattened.next() {
-            Some((name, target)) if is_takeover => {
-                format!("{}: addresses would replace the CNAME from {name} to {target}", self.why)
-            }
+        match self.changes.iter().find_map(describe_loss) {
+            Some(loss) if is_takeover => format!("{}: {loss}", self.why),
             _ => self.why.to_string(),
         }
     }
 }
 
-/// Returns each set that `change` would delete or strip of its routing policy (such as a weight), with its former owner
-/// (empty if it has none).
+fn describe_loss(change: &Change) -> Option<String> {
+    let name = change.owner();
+    let before = change.before()?.group.sets();
+    if let Some(target) = before.iter().find_map(|set| flattened_target(set, change)) {
+        return Some(format!("addresses would replace the CNAME from {name} to {target}"));
+    }
+    let after = change.after()?;
+    let loses_target_health = before.iter().any(|set| {
+        let successor = after.set(set.record_type, set.identifier.as_deref());
+        successor.is_some_and(|new| turns_target_health_off(set, new))
+    });
+    loses_target_health.then(|| format!("the target health of {name} would be turned off"))
+}
+
+/// Returns each set that `change` would delete or strip of its routing policy (such as a weight) or its target health,
+/// with its former owner (empty if it has none).
 pub(super) fn discarded<'a>(
     current: &'a CurrentName,
     change: &'a Change,
@@ -67,7 +79,8 @@ fn flattened_target(set: &RecordSet, change: &Change) -> Option<OwnerName> {
     (after.has_address() && !has_alias).then_some(target)
 }
 
-/// True if `after` has a successor of the set with the same routing policy. Values and TTL may differ.
+/// True if `after` has a successor of the set that keeps its routing policy and target health. Values and TTL may
+/// differ.
 ///
 /// A CNAME can replace A or AAAA records, and the reverse. Records of type A cannot replace AAAA records, because the
 /// two types serve different clients.
@@ -79,5 +92,11 @@ fn reproduces(after: &Group, set: &RecordSet) -> bool {
             && set.identifier.as_ref().is_none_or(|_| new.identifier == set.identifier)
             && (is_alias(new) || !is_alias(set))
             && set.routing_properties().all(|(name, value)| new.properties.get(name) == Some(value))
+            && !turns_target_health_off(set, new)
     })
+}
+
+fn turns_target_health_off(old: &RecordSet, new: &RecordSet) -> bool {
+    let has = |set: &RecordSet, value: &str| set.properties.get(EVALUATE_TARGET_HEALTH).is_some_and(|own| own == value);
+    has(old, "true") && has(new, "false")
 }

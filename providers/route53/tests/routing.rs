@@ -308,6 +308,52 @@ async fn a_takeover_keeps_routing_and_flattens_it_only_when_released(
     assert!(fixture.marks().iter().all(|mark| mark.contains("owner=prod")), "{:?}", fixture.marks());
 }
 
+#[rstest]
+#[case::turned_off_by_a_property(true, true, "aws/evaluate-target-health=false", true)]
+#[case::turned_off_by_the_setting(true, false, "", true)]
+#[case::kept_on(true, true, "", false)]
+#[case::kept_on_by_a_property(true, false, "aws/evaluate-target-health=true", false)]
+#[case::kept_off(false, false, "", false)]
+#[case::turned_on(false, true, "", false)]
+#[tokio::test]
+async fn a_takeover_that_turns_target_health_off_is_held(
+    #[case] before: bool,
+    #[case] setting: bool,
+    #[case] property: &str,
+    #[case] is_held: bool,
+) {
+    const BALANCER: &str = "a.us-east-2.elb.amazonaws.com.";
+    let fixture = Fixture::new();
+    let mut alias = RecordSet::alias("app.example.com", "A", "Z3AADJGX6KTTL2", BALANCER);
+    alias.alias.as_mut().expect("an alias").evaluate_target_health = before;
+    for set in [alias, RecordSet::new("a-app.example.com", "TXT", 60, &[FORMER])] {
+        fixture.service.put_foreign(&fixture.zone, set.routed("ohio", Routing::Weight(1)));
+    }
+    let evaluates = || {
+        let mut aliases = fixture.service.records(&fixture.zone).into_iter().filter_map(|set| set.alias);
+        aliases.all(|alias| alias.evaluate_target_health)
+    };
+    let settings = json!({"evaluateTargetHealth": setting, "ownership": {"formerOwners": ["default"]}});
+    let mut writer = fixture.writer(&settings);
+    let entry = format!("app 60 CNAME {BALANCER}; ohio aws/weight=1 {property}");
+    let plan = publish(&mut writer, &[&entry]).await;
+    assert_eq!(plan.held.len(), usize::from(is_held));
+    if is_held {
+        assert!(evaluates());
+        let summary = plan.held[0].summary();
+        assert!(summary.ends_with("the target health of app.example.com would be turned off"), "{summary}");
+        writer.zone.release(&plan.held[0].checksum);
+        publish(&mut writer, &[&entry]).await;
+        assert!(!evaluates());
+    }
+    assert!(fixture.marks().iter().all(|mark| mark.contains("owner=prod")), "{:?}", fixture.marks());
+
+    // The records now belong to mcdns, so an edit is no takeover.
+    let edited = format!("app 60 CNAME {BALANCER}; ohio aws/weight=1 aws/evaluate-target-health=false");
+    assert_eq!(publish(&mut writer, &[&edited]).await.held, []);
+    assert!(!evaluates());
+}
+
 #[tokio::test]
 async fn mail_records_of_a_former_owner_survive_while_the_address_changes() {
     let fixture = Fixture::new();
