@@ -66,14 +66,14 @@ impl Etcd {
             return Err(PublishError::NotLeader);
         }
         let _writing = self.state.writing.read().await;
-        let lease = self.lease.ensure().await.map_err(CallError::into_publish_error)?;
+        self.leases.ensure().await.map_err(CallError::into_publish_error)?;
         let (writes, unknown, moves) = self.plan_writes(batch);
         let progress = Mutex::new(Progress { outcomes: unknown, abort: None });
         let jobs = pack(writes, self.max_operations(batch));
-        futures::stream::iter(jobs).for_each_concurrent(IN_FLIGHT, |job| self.run(batch, job, lease, &progress)).await;
+        futures::stream::iter(jobs).for_each_concurrent(IN_FLIGHT, |job| self.run(batch, job, &progress)).await;
         let is_complete = progress.lock().is_ok_and(|progress| progress.abort.is_none());
         if is_complete && batch.leadership.holds() {
-            self.move_cnames(batch, moves, lease).await;
+            self.move_cnames(batch, moves).await;
         }
         let Progress { outcomes, abort } = progress.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
         let is_definite = |outcome: &Outcome| !matches!(outcome, Outcome::Unknown(_));
@@ -118,7 +118,7 @@ impl Etcd {
     }
 
     /// Commits the writes in one transaction, and bisects it if it fails.
-    async fn run(&self, batch: &Batch, job: Vec<NameWrite>, lease: i64, progress: &Mutex<Progress>) {
+    async fn run(&self, batch: &Batch, job: Vec<NameWrite>, progress: &Mutex<Progress>) {
         let total = job.len();
         let mut pending = vec![job];
         let mut denied = Vec::new();
@@ -132,8 +132,8 @@ impl Etcd {
                 return;
             }
             let result = match &writes[..] {
-                [one] if one.transactions.len() > 1 => self.commit_in_parts(batch, one, lease).await,
-                writes => self.commit(batch, merge(writes), lease).await,
+                [one] if one.transactions.len() > 1 => self.commit_in_parts(batch, one).await,
+                writes => self.commit(batch, merge(writes)).await,
             };
             match result {
                 Ok(Some(revision)) => {
@@ -161,8 +161,8 @@ impl Etcd {
                 }
                 Err(CallError::NoLease(_)) if !has_new_lease => {
                     has_new_lease = true;
-                    self.lease.mark_lost();
-                    match self.lease.ensure().await {
+                    self.leases.mark_lost();
+                    match self.leases.ensure().await {
                         Ok(_) => pending.push(writes),
                         Err(error) => abort(progress, writes, error.into_publish_error()),
                     }
@@ -184,7 +184,7 @@ impl Etcd {
     }
 
     /// Writes one name with more keys than fit in a transaction: new keys first, old ones last.
-    async fn commit_in_parts(&self, batch: &Batch, write: &NameWrite, lease: i64) -> Result<Option<i64>, CallError> {
+    async fn commit_in_parts(&self, batch: &Batch, write: &NameWrite) -> Result<Option<i64>, CallError> {
         let mut last = None;
         for transaction in &write.transactions {
             if !batch.leadership.holds() {
@@ -194,7 +194,7 @@ impl Etcd {
             if let Some(revision) = last {
                 transaction.compares = self.codec.unchanged_since(&batch.apex, &write.owner, revision);
             }
-            match self.commit(batch, transaction, lease).await? {
+            match self.commit(batch, transaction).await? {
                 Some(revision) => {
                     self.state.record_write(&batch.apex, revision);
                     last = Some(revision);
@@ -207,7 +207,7 @@ impl Etcd {
 
     /// Moves CNAMEs to the keys where CoreDNS now looks for them. A CNAME that was modified concurrently is skipped
     /// until the next read.
-    async fn move_cnames(&self, batch: &Batch, moves: Vec<CnameMove>, lease: i64) {
+    async fn move_cnames(&self, batch: &Batch, moves: Vec<CnameMove>) {
         let apex = &batch.apex;
         for CnameMove { group, from, to } in moves {
             let (before, after) = (self.codec.pairs(apex, &group, from), self.codec.pairs(apex, &group, to));
@@ -218,7 +218,7 @@ impl Etcd {
                 puts: after.iter().filter(|pair| !before.contains(pair)).cloned().map(Pair::into_parts).collect(),
                 deletes: before.into_iter().filter(|pair| !after.contains(pair)).map(|pair| pair.key).collect(),
             };
-            match self.commit(batch, transaction, lease).await {
+            match self.commit(batch, transaction).await {
                 // The revision is not recorded as our own, so that the watch triggers a new read of the name.
                 Ok(Some(_)) => {
                     if let Some(zone) = self.state.zones().get_mut(apex) {

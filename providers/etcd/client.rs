@@ -7,7 +7,7 @@ use mcdns_etcd_client::{Cluster, Error, Options, Password};
 use mcdns_publish::PublishError;
 use tokio::sync::mpsc;
 
-use crate::{publishing_lease::is_publishing_lease, settings::Settings};
+use crate::{lease::LeaseIds, publishing_lease::is_publishing_lease, settings::Settings};
 
 /// Time limit for a connection and for a request: twice that of CoreDNS and external-dns, since a transaction may have
 /// to wait behind others.
@@ -103,7 +103,7 @@ impl Connection {
                     .get(key.clone(), Some(options.clone()))
                     .await
             };
-            let mut page = self.cluster.call(get).await?;
+            let mut page = self.call(get).await?;
             let header = page.header();
             if revision == 0 {
                 revision = header.map_or(0, etcd_client::ResponseHeader::revision);
@@ -150,8 +150,9 @@ impl Connection {
 
     /// Runs a transaction and returns its revision, or `None` if its comparisons fail. `None` does not prove that
     /// nothing was written: if an etcd member fails after applying a transaction, the retry fails its comparisons.
-    pub(crate) async fn commit(&self, transaction: &Transaction, lease: i64) -> Result<Option<i64>, CallError> {
+    pub(crate) async fn commit(&self, transaction: &Transaction, leases: LeaseIds) -> Result<Option<i64>, CallError> {
         let put = |(key, value): &(Vec<u8>, String)| {
+            let lease = leases.of_key(key);
             let options = (lease != 0 && !is_publishing_lease(key, value.as_bytes()))
                 .then(|| PutOptions::new().with_lease(lease));
             TxnOp::put(key.clone(), value.clone(), options)
@@ -164,11 +165,27 @@ impl Connection {
         Ok(response.succeeded().then(|| response.header().map_or(0, etcd_client::ResponseHeader::revision)))
     }
 
-    async fn run(&self, txn: &Txn) -> Result<TxnResponse, Error> {
+    async fn run(&self, txn: &Txn) -> Result<TxnResponse, CallError> {
         let run = |client: Client| async move {
             client.kv_client().max_decoding_message_size(MAX_MESSAGE_SIZE).txn(txn.clone()).await
         };
-        self.cluster.call(run).await
+        self.call(run).await
+    }
+
+    /// Sends a request, and classifies its error.
+    pub(crate) async fn call<T, F>(&self, request: impl Fn(Client) -> F) -> Result<T, CallError>
+    where
+        F: Future<Output = Result<T, etcd_client::Error>>,
+    {
+        self.cluster.call(request).await.map_err(|error| match CallError::from(error) {
+            CallError::Error(PublishError::Unavailable { words }) => CallError::Error(self.outage(&words)),
+            other => other,
+        })
+    }
+
+    /// The error for an etcd that cannot be used. It names all endpoints, because none of them could help.
+    pub(crate) fn outage(&self, message: &str) -> PublishError {
+        PublishError::Unavailable { words: format!("{}: {message}", self.cluster.endpoints().join(", ")) }
     }
 }
 

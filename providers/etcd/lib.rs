@@ -37,7 +37,7 @@ use std::sync::Arc;
 use client::{CallError, Connection, Range, RangeResult};
 use cname_placement::NameIndex;
 use futures::{future::BoxFuture, stream::BoxStream};
-use lease::Lease;
+use lease::Leases;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd_client::Position;
 use mcdns_plan::{CurrentName, CurrentZone, ManagerId};
@@ -68,7 +68,7 @@ pub struct Etcd {
     zones: Vec<OwnerName>,
     settings: Arc<Settings>,
     connection: Connection,
-    lease: Lease,
+    leases: Leases,
     state: Arc<State>,
 }
 
@@ -110,7 +110,7 @@ impl Etcd {
             name_servers: settings.name_servers.clone(),
         };
         let connection = Connection::new(&settings);
-        let lease = Lease::new(&connection, settings.lease, name, manager);
+        let leases = Leases::new(&connection, settings.lease, name, manager);
         Ok(Self {
             name: name.to_owned(),
             capabilities,
@@ -118,7 +118,7 @@ impl Etcd {
             zones: zones.to_vec(),
             settings,
             connection,
-            lease,
+            leases,
             state: Arc::default(),
         })
     }
@@ -127,10 +127,10 @@ impl Etcd {
         let key = self.zone_key(apex)?;
         let (from, end) = ([&*key, b"/"].concat(), [&*key, b"0"].concat());
         let (sender, mut pages) = tokio::sync::mpsc::channel(PAGE_QUEUE);
-        let (codec, zones, lease, owned) = (self.codec.clone(), self.zones.clone(), self.lease.id(), apex.clone());
+        let (codec, zones, leases, owned) = (self.codec.clone(), self.zones.clone(), self.leases.ids(), apex.clone());
         // Parsing many keys takes time and must not block the runtime.
         let reader = tokio::task::spawn_blocking(move || {
-            let mut reader = Reader::new(&codec, &owned, &zones, lease);
+            let mut reader = Reader::new(&codec, &owned, &zones, leases);
             let mut is_complete = false;
             while let Some(page) = pages.blocking_recv() {
                 match page {
@@ -176,7 +176,7 @@ impl Etcd {
             }
             result = self.connection.read(&ranges, 0).await?;
         }
-        let mut reader = Reader::new(&self.codec, apex, &self.zones, self.lease.id());
+        let mut reader = Reader::new(&self.codec, apex, &self.zones, self.leases.ids());
         reader.add_keys(result.keys);
         let mut zones = self.state.zones();
         let zone = zones.entry(apex.clone()).or_insert_with(|| Zone::new(&self.codec, apex));

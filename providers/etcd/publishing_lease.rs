@@ -1,8 +1,8 @@
 //! Stores the publishing lease, which lets only one of several linked sites write to a zone. The lease is one key in
 //! the zone. Every transaction of the holder compares and replaces that key, and so fails after a takeover.
 //!
-//! The publishing lease is unrelated to the etcd lease that can make published keys expire. Its key never expires, so a
-//! site that was unlinked stays locked out even after the published keys are gone.
+//! The publishing lease is unrelated to the etcd leases that can make published keys expire. Its key never expires, so
+//! a site that was unlinked stays locked out even after the published keys are gone.
 
 use etcd_client::{Compare, CompareOp};
 use futures::future::BoxFuture;
@@ -15,6 +15,7 @@ use mcdns_publish::{
 use crate::{
     Etcd,
     client::{CallError, Transaction},
+    lease::LeaseIds,
 };
 
 /// Whether a key holds the publishing lease of any mcdns installation. The value is checked too, because a user's
@@ -31,19 +32,14 @@ impl Etcd {
 
     /// Runs a transaction of a batch, and fails if another site holds the publishing lease. Returns the revision, or
     /// `None` if the comparisons in `transaction` fail.
-    pub(crate) async fn commit(
-        &self,
-        batch: &Batch,
-        mut transaction: Transaction,
-        etcd_lease: i64,
-    ) -> Result<Option<i64>, CallError> {
+    pub(crate) async fn commit(&self, batch: &Batch, mut transaction: Transaction) -> Result<Option<i64>, CallError> {
         let write = Write::begin(&*batch.leadership).await.map_err(CallError::Error)?;
         match (self.lease_key(&batch.apex), write.swap()) {
             (Some(key), Some(swap)) => add_swap(&mut transaction, key, swap),
             (Some(key), None) if write.expects_no_lease() => transaction.compares.push(has_value(key, None)),
             _ => {}
         }
-        let revision = self.connection.commit(&transaction, etcd_lease).await?;
+        let revision = self.connection.commit(&transaction, self.leases.ids()).await?;
         match revision {
             Some(_) => write.confirm(),
             None => write.check().await.map_err(CallError::Error)?,
@@ -73,12 +69,18 @@ impl LeaseStore for Etcd {
         Box::pin(async move {
             let mut transaction = Transaction::default();
             add_swap(&mut transaction, self.lease_key(apex).ok_or_else(|| no_record_name(apex))?, swap);
-            if self.connection.commit(&transaction, 0).await.map_err(CallError::into_publish_error)?.is_none() {
+            if self
+                .connection
+                .commit(&transaction, LeaseIds::NONE)
+                .await
+                .map_err(CallError::into_publish_error)?
+                .is_none()
+            {
                 return Err(PublishError::Conflict { words: "the lease has changed".to_owned() });
             }
-            // Renew the etcd lease too, so that the published keys do not expire during a takeover by another site. An
+            // Renew the etcd leases too, so that the published keys do not expire during a takeover by another site. An
             // error is ignored here, because the keep-alive task reports it.
-            _ = self.lease.extend().await;
+            _ = self.leases.extend().await;
             Ok(None)
         })
     }

@@ -15,6 +15,7 @@ use mcdns_publish::{lease::record_name, ownership::TxtRegistry};
 use crate::{
     client::StoredKey,
     cname_placement::NameIndex,
+    lease::LeaseIds,
     publishing_lease::is_publishing_lease,
     wire::{Codec, DecodedKey, InvalidKey, Placement, Record},
 };
@@ -33,8 +34,8 @@ pub(crate) struct Reader<'a> {
     apex: OwnerName,
     /// Zones below this one, whose names are skipped.
     children: Vec<OwnerName>,
-    /// The etcd lease that keys should be attached to; 0 for none.
-    lease: i64,
+    /// The etcd leases that keys should be attached to.
+    leases: LeaseIds,
     items: SortedMap<OwnerName, Vec<ParsedKey>>,
     invalid: Vec<InvalidKey>,
 }
@@ -47,9 +48,9 @@ struct ParsedKey {
 }
 
 impl<'a> Reader<'a> {
-    pub(crate) fn new(codec: &'a Codec, apex: &OwnerName, zones: &[OwnerName], lease: i64) -> Self {
+    pub(crate) fn new(codec: &'a Codec, apex: &OwnerName, zones: &[OwnerName], leases: LeaseIds) -> Self {
         let children = zones.iter().filter(|zone| zone.is_below(apex)).cloned().collect();
-        Self { codec, apex: apex.clone(), children, lease, items: SortedMap::new(), invalid: Vec::new() }
+        Self { codec, apex: apex.clone(), children, leases, items: SortedMap::new(), invalid: Vec::new() }
     }
 
     /// Parses a page of keys.
@@ -204,7 +205,9 @@ impl<'a> Reader<'a> {
         owned.stable_sort_by(|a, b| a.key.cmp(&b.key));
         let written = self.codec.pairs(&self.apex, group, placement);
         let same = |(stored, pair): (&&StoredKey, &crate::wire::Pair)| {
-            stored.key == pair.key && stored.value == pair.value.as_bytes() && stored.lease == self.lease
+            stored.key == pair.key
+                && stored.value == pair.value.as_bytes()
+                && stored.lease == self.leases.of_key(&pair.key)
         };
         owned.len() == written.len() && owned.iter().zip(&written).all(same)
     }

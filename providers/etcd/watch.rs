@@ -9,6 +9,9 @@
 //! A watch that broke is never continued. etcd may have been restored from a backup meanwhile, and once the restored
 //! history has passed the watch's revision, nothing in etcd's responses reveals that.
 //!
+//! A watch that cannot be opened is reported as an error. The stream goes on, so that the etcd leases are renewed and
+//! the zone is read as soon as etcd is back.
+//!
 //! Changes made by this program are recognised by their revisions and not reported.
 
 use std::{collections::BTreeSet, time::Duration};
@@ -50,6 +53,14 @@ struct Watcher {
     last_zone_read: Option<Instant>,
     /// Whether a watch has opened or failed since the zone was read, so that another one would follow a gap.
     has_watched: bool,
+    /// The last report that the watch is broken; `None` while it works.
+    reported: Option<Reported>,
+}
+
+struct Reported {
+    time: Instant,
+    /// Changes when the zone is read after the report.
+    read: watch::Receiver<Option<Position>>,
 }
 
 /// Why a watch has ended.
@@ -64,12 +75,19 @@ impl Etcd {
     pub(crate) fn watch(&self, apex: &OwnerName) -> BoxStream<'static, DriftResult> {
         let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let read = self.state.position(&self.codec, apex);
-        let watcher =
-            Watcher { etcd: self.clone(), apex: apex.clone(), sender, read, last_zone_read: None, has_watched: false };
+        let watcher = Watcher {
+            etcd: self.clone(),
+            apex: apex.clone(),
+            sender,
+            read,
+            last_zone_read: None,
+            has_watched: false,
+            reported: None,
+        };
         let task = AbortOnDrop(tokio::spawn(watcher.run()));
-        // Published keys may be attached to an etcd lease, which the leader must keep alive. Only the leader has this
-        // stream, so renew the lease until the stream is dropped.
-        let keep_alive = self.lease.keep_alive();
+        // Published keys may be attached to etcd leases, which the leader must keep alive. Only the leader has this
+        // stream, so renew the leases until the stream is dropped.
+        let keep_alive = self.leases.keep_alive();
         let next = |(mut receiver, task, keep_alive): (mpsc::Receiver<DriftResult>, AbortOnDrop, _)| async move {
             let drift = receiver.recv().await?;
             Some((drift, (receiver, task, keep_alive)))
@@ -94,12 +112,7 @@ impl Watcher {
                 }
                 Err(error) => {
                     self.has_watched = true;
-                    let message = error.to_string();
-                    tracing::debug!(
-                        zone = %self.apex,
-                        words = message,
-                        "changes of keys cannot be watched; trying again"
-                    );
+                    self.report_failure(&error).await;
                 }
             }
             pause = if began.elapsed() > BACKOFF.max { BACKOFF.first } else { BACKOFF.after(pause) };
@@ -110,13 +123,30 @@ impl Watcher {
         }
     }
 
+    /// Reports that the watch is broken. A successful read of the zone clears that error, so it is then reported again.
+    async fn report_failure(&mut self, error: &Error) {
+        let is_due = self.reported.as_ref().is_none_or(|reported| {
+            reported.read.has_changed().unwrap_or(false) && reported.time.elapsed() >= ZONE_READ_INTERVAL
+        });
+        if !is_due {
+            return;
+        }
+        let mut read = self.read.clone();
+        read.mark_unchanged();
+        self.reported = Some(Reported { time: Instant::now(), read });
+        let error = self.etcd.connection.outage(&format!("the keys cannot be watched: {error}"));
+        // `run` notices if the receiver is gone.
+        _ = self.sender.send(Err(error)).await;
+    }
+
     /// Asks for a read of the zone, and waits for it; false if the receiver is gone.
     async fn await_new_read(&mut self) -> bool {
         // A restored etcd reuses revisions, so those of earlier writes could hide the changes of other writers.
         self.etcd.state.own_revisions(&self.apex, i64::MAX);
         self.has_watched = false;
         self.read.mark_unchanged();
-        self.sender.send(Ok(Drift::Zone)).await.is_ok() && self.read.changed().await.is_ok()
+        let drift = if self.reported.take().is_some() { Drift::Reconnected } else { Drift::Zone };
+        self.sender.send(Ok(drift)).await.is_ok() && self.read.changed().await.is_ok()
     }
 
     async fn follow(&mut self, position: Position) -> Result<WatchEnd, Error> {

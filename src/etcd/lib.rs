@@ -48,6 +48,11 @@ impl Cluster {
         Self { options: Arc::new(options), current: Arc::default() }
     }
 
+    /// The URLs of the members, without user information.
+    pub fn endpoints(&self) -> Vec<String> {
+        (0..self.options.endpoints.len()).map(|index| self.options.endpoint(index)).collect()
+    }
+
     /// Sends a request, and repeats it if a member fails while there are others, or if the token or the client
     /// certificate is out of date.
     ///
@@ -112,7 +117,6 @@ impl Cluster {
 
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let endpoints: Vec<_> = (0..self.options.endpoints.len()).map(|index| self.options.endpoint(index)).collect();
-        f.debug_struct("Cluster").field("endpoints", &endpoints).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("endpoints", &self.endpoints()).finish_non_exhaustive()
     }
 }

@@ -246,16 +246,17 @@ impl Driver {
                     self.inbox.lock().again.insert(owner, Cause::Drift);
                 }
                 WakeReason::Drift(Some(Ok(Drift::Zone))) => self.stale = true,
-                WakeReason::Drift(end) => {
+                WakeReason::Drift(Some(Ok(Drift::Reconnected))) => {
+                    self.stale = true;
+                    self.pause = None;
+                }
+                WakeReason::Drift(Some(Err(error))) => self.failed(&error),
+                WakeReason::Drift(None) => {
                     // The stream has ended and changes may have been missed: compare, then watch again.
                     drift = None;
                     self.stale = true;
-                    if let Some(Err(error)) = end {
-                        self.failed(&error);
-                    } else {
-                        let until = Instant::now() + self.timing.first_wait;
-                        self.pause = Some(Pause { until, urgent_until: until });
-                    }
+                    let until = Instant::now() + self.timing.first_wait;
+                    self.pause = Some(Pause { until, urgent_until: until });
                 }
                 WakeReason::ListingProgress(ListingProgress::Permit(permit)) => {
                     let reading = self.zone.begin_reading();

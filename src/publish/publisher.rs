@@ -143,8 +143,8 @@ pub trait Publisher: Send + Sync + 'static {
         Box::pin(std::future::ready(false))
     }
 
-    /// Watches for changes by other writers, if the provider supports that. When the stream ends, the loop lists the
-    /// zone and starts a new watch.
+    /// Watches for changes by other writers, if the provider supports that. An error reports that the watch is broken,
+    /// and does not end the stream. When the stream ends, the loop lists the zone and starts a new watch.
     fn changes<'a>(&'a self, apex: &'a OwnerName) -> Option<BoxStream<'a, Result<Drift, PublishError>>> {
         let _ = apex;
         None
@@ -264,6 +264,8 @@ pub enum Drift {
     Name(OwnerName),
     /// Something has changed; the zone must be read.
     Zone,
+    /// The watch works again after an error. The zone must be read, without waiting for the backoff.
+    Reconnected,
 }
 
 /// Identifies where a provider stores the names of a zone, such as a hosted zone.

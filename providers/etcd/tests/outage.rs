@@ -9,7 +9,7 @@ use std::{
 };
 
 use battery::{TestSite, Wishes, stored_form, wish};
-use etcd_client::{DeleteOptions, GetOptions};
+use etcd_client::{Client, DeleteOptions, GetOptions, KeyValue, LeaseGrantOptions, PutOptions};
 use mcdns_dns::OwnerName;
 use mcdns_engine::ChangedNames;
 use mcdns_etcd::Etcd;
@@ -57,11 +57,6 @@ struct RunningZone {
 
 impl RunningZone {
     fn start(section: &Value, lines: &[&str]) -> Self {
-        let (leading, leads) = watch::channel(true);
-        let publisher = Arc::new(Etcd::open("etcd", &[apex()], &manager(), section).expect("settings"));
-        let guard = GuardOptions { percent: 100, ..GuardOptions::default() };
-        let zone = PublishedZone::new(publisher, manager(), apex(), PlanOptions::default(), guard, Arc::new(leads));
-        let source = Arc::new(Source(Mutex::new(Wishes::of(&apex(), lines).expect("valid records"))));
         // The long interval ensures that repairs come from the watch, not from the periodic comparison.
         let timing = Timing {
             compare_every: Duration::from_hours(10),
@@ -69,6 +64,15 @@ impl RunningZone {
             slow_wait: Duration::from_millis(500),
             last_wait: Duration::from_secs(1),
         };
+        Self::new(section, lines, timing)
+    }
+
+    fn new(section: &Value, lines: &[&str], timing: Timing) -> Self {
+        let (leading, leads) = watch::channel(true);
+        let publisher = Arc::new(Etcd::open("etcd", &[apex()], &manager(), section).expect("settings"));
+        let guard = GuardOptions { percent: 100, ..GuardOptions::default() };
+        let zone = PublishedZone::new(publisher, manager(), apex(), PlanOptions::default(), guard, Arc::new(leads));
+        let source = Arc::new(Source(Mutex::new(Wishes::of(&apex(), lines).expect("valid records"))));
         let handle = start(zone, source.clone(), Arc::new(Semaphore::new(1)), timing);
         Self { source, handle, leading }
     }
@@ -166,6 +170,50 @@ async fn changes_during_an_outage_are_applied_after_the_restart() {
     let mut client = server.client().await;
     client.delete(before.keys().next().expect("a key").clone(), None).await.expect("a delete");
     until_keys(&server, "repaired", |keys| *keys == before).await;
+}
+
+/// Stops etcd while nothing changes. The backoff outlasts the test, so only the watch can end the error.
+async fn stop_idle_etcd(stop: fn(&mut Server)) {
+    let mut server = Server::start().await;
+    let never = Duration::from_hours(10);
+    let timing = Timing { compare_every: never, first_wait: never, slow_wait: never, last_wait: never };
+    let published = RunningZone::new(&plain(&server.endpoint()), &["www 60 A 192.0.2.1"], timing);
+    published.until("in sync", |report| report.in_sync).await;
+    // This repair shows that the watch is running.
+    server.delete_below("/skydns/").await;
+    published.until("repaired", |report| report.in_sync && report.changes == 2).await;
+
+    stop(&mut server);
+    let stopped = tokio::time::Instant::now();
+    let report = published.until("failing", |report| report.last_error.is_some()).await;
+    assert!(stopped.elapsed() < Duration::from_secs(30), "{:?}", stopped.elapsed());
+    assert!(!report.in_sync);
+    let finding = report.failure().expect("a finding").to_string();
+    assert!(finding.contains(&server.endpoint()), "{finding}");
+
+    server.revive();
+    published.until("in sync again", |report| report.in_sync).await;
+    server.delete_below("/skydns/").await;
+    published.until("repaired again", |report| report.in_sync && report.changes == 3).await;
+}
+
+#[tokio::test]
+async fn an_idle_etcd_that_dies_is_reported_until_it_is_back() {
+    stop_idle_etcd(Server::kill).await;
+}
+
+#[tokio::test]
+async fn an_idle_etcd_that_hangs_is_reported_until_it_is_back() {
+    stop_idle_etcd(|server| server.suspend()).await;
+}
+
+#[tokio::test]
+async fn a_failed_read_names_the_endpoint() {
+    let mut server = Server::start().await;
+    server.kill();
+    let etcd = Etcd::open("etcd", &[apex()], &manager(), &plain(&server.endpoint())).expect("settings");
+    let error = etcd.read(&apex()).await.expect_err("etcd is down").to_string();
+    assert!(error.contains(&server.endpoint()), "{error}");
 }
 
 #[tokio::test]
@@ -308,25 +356,84 @@ async fn keys_expire_with_the_lease_and_a_new_leader_reuses_it() {
     first.leading.send_replace(false);
     first.until("not leading", |report| !report.leading).await;
     let mut client = server.client().await;
-    let leases = client.leases().await.expect("leases");
-    let lease = leases.leases().first().expect("a lease").id();
-    let bound = |keys: &etcd_client::GetResponse| keys.kvs().iter().all(|pair| pair.lease() == lease);
-    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
-    assert!(all.kvs().len() == 2 && bound(&all), "{all:?}");
+    let before = leases_of_keys(&mut client).await;
+    assert!(before.len() == 2 && !before.contains(&0), "{before:?}");
     let second = RunningZone::start(&section, &lines);
     let report = second.until("in sync", |report| report.in_sync).await;
     assert_eq!(report.changes, 0);
-    // Revoking the lease simulates its expiry. The leader then grants it again.
-    client.lease_revoke(lease).await.expect("a revocation");
+    // The leader grants expired leases again.
+    expire_leases(&mut client).await;
     until_keys(&server, "recreated", |keys| keys.len() == 2).await;
-    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
-    assert!(bound(&all), "the same lease: {all:?}");
+    assert_eq!(leases_of_keys(&mut client).await, before);
     // Without the `lease` setting, keys are attached to no lease.
     second.leading.send_replace(false);
     let third = RunningZone::start(&plain(&server.endpoint()), &lines);
     third.until("in sync", |report| report.in_sync && report.changes == 2).await;
+    assert_eq!(leases_of_keys(&mut client).await, [0, 0]);
+}
+
+#[tokio::test]
+async fn a_lease_has_few_keys() {
+    let server = Server::start().await;
+    server.enable_auth("mcdns", "secret", etcd_client::Permission::read_write("/skydns/").with_prefix()).await;
+    let file = server.folder().join("password");
+    std::fs::write(&file, "secret").expect("a file");
+    let section = json!({"endpoints": [server.endpoint()], "username": "mcdns", "passwordFile": file, "lease": "1m"});
+    // The keys of the CNAMEs differ little, and all addresses belong to one name.
+    let mut lines: Vec<_> = (0..3000).map(|index| format!("n{index} 60 CNAME www.example.com.")).collect();
+    let addresses: Vec<_> = (0..2000).map(|index| format!("10.0.{}.{}", index / 250, index % 250)).collect();
+    lines.push(format!("www 60 A {}", addresses.join(" / ")));
+    let published = RunningZone::start(&section, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+    published.until("in sync", |report| report.in_sync).await;
+
+    let mut leases = leases_of_keys(&mut server.root("secret").await).await;
+    assert!(leases.len() == 5000 && !leases.contains(&0), "{} keys", leases.len());
+    leases.sort_unstable();
+    let largest = leases.chunk_by(PartialEq::eq).map(<[i64]>::len).max();
+    assert!(largest < Some(60), "{largest:?}");
+}
+
+#[tokio::test]
+async fn keys_on_the_one_lease_of_release_0_1_6_move_without_a_gap() {
+    /// What that release uses for the publisher `etcd` with `lease: 1h`.
+    const OLD_LEASE: i64 = 0x34b0_1126_3779_87f5;
+    let server = Server::start().await;
+    let lines = ["www 60 A 192.0.2.1 / 192.0.2.2", "b 60 CNAME www.example.com."];
+    let first = RunningZone::start(&plain(&server.endpoint()), &lines);
+    first.until("in sync", |report| report.in_sync).await;
+    first.leading.send_replace(false);
+    first.until("not leading", |report| !report.leading).await;
+    let before = keys(&server).await;
+    let mut client = server.client().await;
+    client.lease_grant(3600, Some(LeaseGrantOptions::new().with_id(OLD_LEASE))).await.expect("a lease");
+    for (key, value) in &before {
+        client.put(&**key, &**value, Some(PutOptions::new().with_lease(OLD_LEASE))).await.expect("a put");
+    }
+    let revision = server.below("/skydns/").await.1;
+
+    let section = json!({"endpoints": [server.endpoint()], "lease": "1h"});
+    let second = RunningZone::start(&section, &lines);
+    second.until("rewritten", |report| report.in_sync && report.changes == 2).await;
+    assert!(!leases_of_keys(&mut client).await.contains(&OLD_LEASE));
+    assert_eq!(keys(&server).await, before);
     let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
-    assert!(all.kvs().iter().all(|pair| pair.lease() == 0), "{all:?}");
+    assert!(all.kvs().iter().all(|pair| pair.create_revision() <= revision), "no key was deleted: {all:?}");
+    // The old lease is one of those that are renewed, so a key that is held or frozen does not expire.
+    assert_eq!(client.leases().await.expect("leases").leases().len(), 256);
+}
+
+/// The lease of each key, or 0.
+async fn leases_of_keys(client: &mut Client) -> Vec<i64> {
+    let all = client.get("/skydns/", Some(GetOptions::new().with_prefix())).await.expect("a successful read");
+    all.kvs().iter().map(KeyValue::lease).collect()
+}
+
+/// Revokes the leases that have keys, which simulates their expiry.
+async fn expire_leases(client: &mut Client) {
+    let leases: BTreeSet<_> = leases_of_keys(client).await.into_iter().filter(|lease| *lease != 0).collect();
+    for lease in leases {
+        client.lease_revoke(lease).await.expect("a revocation");
+    }
 }
 
 #[tokio::test]
@@ -341,9 +448,7 @@ async fn the_lease_of_linked_sites_outlasts_the_keys_and_stops_a_running_unlinke
     assert!(unlinked.run(1).await && linked.run(1).await);
     let desired = Wishes::of(&apex(), &["www 60 A 192.0.2.1"]).expect("valid records");
     assert_eq!(linked.publish(&desired).await.done, 1);
-    let mut client = server.client().await;
-    let lease = client.leases().await.expect("leases").leases()[0].id();
-    client.lease_revoke(lease).await.expect("a revocation");
+    expire_leases(&mut server.client().await).await;
     assert_eq!(unlinked.publish(&desired).await.error, Some(PublishError::NotLeader));
     assert_eq!(keys(&server).await.into_keys().collect::<Vec<_>>(), ["/skydns/com/example/_mcdns-lease-6754af96"]);
 }

@@ -124,7 +124,7 @@ fn decode(apex: &OwnerName, pairs: &[Pair]) -> Group {
         lease: 0,
     });
     let codec = codec();
-    let mut reader = crate::read::Reader::new(&codec, apex, &[], 0);
+    let mut reader = crate::read::Reader::new(&codec, apex, &[], crate::lease::LeaseIds::NONE);
     reader.add_keys(stored.collect());
     let (zone, _) = reader.finish();
     let current_names: Vec<CurrentName> = zone.names.into_values().collect();
