@@ -13,11 +13,11 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
     turns::{Lane, Slots},
 };
-use mcdns_plan::{Change, Group, Plan, SkipReason, Skipped, Urgency, urgencies};
+use mcdns_plan::{Change, Group, Plan, RecordSet, SkipReason, Skipped, Urgency, urgencies};
 
 use crate::{
     Applied, Scope,
-    records::{answers_address_queries, has_same_result},
+    records::{answers_address_queries, has_same_result, is_fallback},
 };
 
 /// Delays between retries of a quarantined name.
@@ -47,11 +47,21 @@ pub struct Quarantined {
 }
 
 impl Quarantined {
-    /// Whether the refused change was one of addresses, and this group still has all of its address sets.
+    /// Whether the provider would probably refuse the addresses of this group too. That is so while the group has some
+    /// of the address sets that the refused change adds or edits, and the others have left instead of being corrected.
     pub(crate) fn concerns(&self, group: &Group) -> bool {
-        let sets = self.change.after().into_iter().flat_map(Group::sets);
-        let mut refused = sets.filter(|set| answers_address_queries(set));
-        self.change.changed_families().contains(&RecordType::A) && refused.all(|set| group.sets().contains(set))
+        if !self.change.changed_families().contains(&RecordType::A) {
+            return false;
+        }
+        let published = self.change.before().map(|before| before.group.sets()).unwrap_or_default();
+        let sets = self.change.after().into_iter().flat_map(Group::sets).filter(|set| answers_address_queries(set));
+        let (unchanged, new): (Vec<_>, Vec<_>) = sets.partition(|set| published.contains(set));
+        let remains = |set: &&RecordSet| group.sets().contains(set);
+        if new.is_empty() {
+            return unchanged.iter().all(remains);
+        }
+        let has_left = |set: &&RecordSet| group.sets().iter().all(|other| other.identifier != set.identifier);
+        new.iter().any(remains) && new.iter().all(|set| remains(set) || has_left(set))
     }
 }
 
@@ -137,7 +147,8 @@ impl Quarantine {
         lane_of: impl Fn(&OwnerName) -> Lane,
         now: Timestamp,
     ) {
-        let recovered = applied.done.keys().filter_map(|owner| self.refused.remove(owner)).count();
+        let done = applied.done.keys().filter_map(|owner| changes.get(owner));
+        let recovered = done.filter(|change| self.record_success(change)).count();
         // The cause of the refusals may be fixed for all names, so each success brings two delayed retries forward.
         let delayed = self.refused.values_mut().filter(|entry| entry.until > entry.earliest.max(now));
         delayed.take(2 * recovered).for_each(|entry| entry.until = entry.earliest.max(now));
@@ -150,6 +161,19 @@ impl Quarantine {
                 applied.refused.iter().filter_map(|(owner, words)| Some((*changes.get(owner)?, words.as_str())));
             self.insert(apex, refused, lane_of, now);
         }
+    }
+
+    /// Ends the quarantine of a name, and returns whether it had one. The fallback sets of an annotated name do not end
+    /// it: they complete the name's failover, but its annotations would still be refused.
+    fn record_success(&mut self, change: &Change) -> bool {
+        let has_fallback = |change: &Change| change.after().is_some_and(|group| group.sets().iter().any(is_fallback));
+        let Some(entry) = self.refused.get_mut(change.owner()) else { return false };
+        if has_fallback(change) && !has_fallback(&entry.change) {
+            entry.is_urgent = false;
+            return false;
+        }
+        self.refused.remove(change.owner());
+        true
     }
 
     /// Quarantines refused changes. Each retry is scheduled after its backoff, in the first minute in which its

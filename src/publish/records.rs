@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, rdata_target};
+use mcdns_engine::FALLBACK_PREFIX;
 use mcdns_model::{
     collections::{CollectBTree as _, SortedSet},
     steering::{ClusterTarget, Target},
@@ -100,6 +101,11 @@ pub(crate) fn reference_target(set: &RecordSet) -> Option<OwnerName> {
 
 pub(crate) fn answers_address_queries(set: &RecordSet) -> bool {
     type_family(set.record_type) == RecordType::A
+}
+
+/// Whether a set has mcdns's own answer in place of annotations that cannot be published.
+pub(crate) fn is_fallback(set: &RecordSet) -> bool {
+    set.identifier.as_ref().is_some_and(|identifier| identifier.starts_with(FALLBACK_PREFIX))
 }
 
 pub(crate) fn new_references(change: &Change) -> impl Iterator<Item = &RecordSet> {

@@ -5,6 +5,9 @@
 //! An *interim change* is a reduced change that removes failed targets from a name while its full change has to wait.
 //!
 //! Namespaces take turns in the queue, and a *lane* is the changes of one namespace.
+//!
+//! A *suspect* is the failover of a name whose last change the provider has refused. A refusal can take many requests
+//! to isolate, so suspects follow the other failovers in batches of their own, which any new failover interrupts.
 
 mod queue;
 mod references;
@@ -162,7 +165,8 @@ impl Scheduler {
             let is_routine = quarantine.contains(change) || routine.contains(change.owner());
             let urgency = if is_routine { Urgency::Routine } else { urgency };
             let cost = zone.publisher.cost(&zone.apex, change).into();
-            self.queue.push(change.clone(), urgency, lane_of(change.owner()), cost);
+            let was_refused = quarantine.refused().contains_key(change.owner());
+            self.queue.push(change.clone(), urgency, was_refused, lane_of(change.owner()), cost);
         }
     }
 
@@ -259,15 +263,18 @@ impl Scheduler {
         let held = state.last_plan.held_names().cloned().collect();
         let (mut batch, mut tokens) = (Vec::new(), grant.map_or(u64::MAX, |grant| grant.tokens));
         let mut lanes: HashSet<Lane> = HashSet::new();
+        let mut has_suspects = false;
         while let Some(entry) = order.iter().find_map(|urgency| self.queue.first(*urgency)) {
             let (change, urgency, cost) = (entry.change.clone(), entry.urgency, entry.cost);
             let lane = entry.lane.clone();
+            let is_suspect = entry.is_suspect;
+            let would_mix = !batch.is_empty() && is_suspect != has_suspects;
             // A provider may need long for a large batch, and the failovers of other namespaces must not wait for that.
             let would_delay_others = urgency != Urgency::Routine
                 && self.queue.has_only(urgency, &lane, LARGE_BATCH)
                 && lanes.iter().any(|other| *other != lane);
             let awaits_lookup = urgency == Urgency::Routine && state.zone.awaits_lookup(change.owner());
-            if batch.len() == max_changes || cost > tokens || would_delay_others || awaits_lookup {
+            if batch.len() == max_changes || cost > tokens || would_delay_others || would_mix || awaits_lookup {
                 break;
             }
             let references = References { state, queue: &self.queue, current, held: &held };
@@ -285,7 +292,8 @@ impl Scheduler {
                 self.queue.set_state(change.owner(), ChangeState::Blocked(blocker));
             } else {
                 self.queue.set_state(change.owner(), ChangeState::Picked);
-                self.queue.end_turn(urgency, &lane);
+                self.queue.end_turn(urgency, is_suspect, &lane);
+                has_suspects = is_suspect;
                 lanes.insert(lane);
                 tokens -= cost;
                 batch.push(interim.map_or(change, Arc::new));
@@ -325,10 +333,11 @@ impl Scheduler {
         });
     }
 
-    /// When a failover may interrupt a batch; `None` for a small batch of failovers.
+    /// When a failover may interrupt a batch; `None` for a small batch of failovers that are no suspects.
     pub(crate) fn time_slice(&self, batch: &[Arc<Change>]) -> Option<TimeSlice> {
         let length = if self.stalled_batches == 0 { Duration::ZERO } else { TIME_SLICE.delay(self.stalled_batches) };
-        if self.has_routine(batch) {
+        let is_suspect = |change: &Arc<Change>| self.queue.get(change.owner()).is_some_and(|entry| entry.is_suspect);
+        if self.has_routine(batch) || batch.iter().any(is_suspect) {
             return Some(TimeSlice { length, lane: None });
         }
         if batch.len() < LARGE_BATCH {

@@ -615,3 +615,78 @@ async fn a_takeover_that_turns_a_cname_into_addresses_is_held(#[case] services: 
     zone.publish_from(&clusters.source(), Scope::Zone).await;
     assert!(zone.sets(HOST).starts_with("A "), "{}", zone.sets(HOST));
 }
+
+/// Publishes `count` weighted names and ten plain ones in three clusters. Cluster `c` then gets this health check.
+async fn zone_with_check(count: usize, check: &str) -> (Zone, Clusters) {
+    let mut zone = Zone::new();
+    let mut clusters = Clusters::new();
+    for (number, cluster) in ["a", "b", "c"].into_iter().enumerate() {
+        for index in 0..count {
+            let spec = format!("52.{number}.0.{index} set-identifier={cluster} aws-weight=10");
+            clusters.put(cluster, &format!("h{index}"), &spec);
+        }
+        for index in 0..10 {
+            clusters.put(cluster, &format!("h{}-plain", index * count / 10), &format!("52.{number}.1.{index}"));
+        }
+    }
+    zone.publish(&mut clusters).await;
+    for index in 0..count {
+        let spec = format!("52.2.0.{index} set-identifier=c aws-weight=10 aws-health-check-id={check}");
+        clusters.put("c", &format!("h{index}"), &spec);
+    }
+    zone.writer.step(&clusters.source(), Scope::Zone).await;
+    (zone, clusters)
+}
+
+/// Fails all Services of [`zone_with_check`] in a cluster, and returns the number of requests that change records.
+async fn fail_cluster(zone: &mut Zone, clusters: &mut Clusters, count: usize, cluster: &str) -> u64 {
+    let plain = (0..10).map(|index| format!("h{}-plain", index * count / 10));
+    for service in (0..count).map(|index| format!("h{index}")).chain(plain) {
+        clusters.set_ready(cluster, &service, false);
+    }
+    let before = zone.fixture.calls("ChangeResourceRecordSets");
+    let changed = std::mem::take(&mut clusters.changed);
+    let step = zone.writer.step(&clusters.source(), Scope::Names(changed)).await;
+    assert_eq!(step.error, None);
+    zone.fixture.calls("ChangeResourceRecordSets") - before
+}
+
+#[tokio::test]
+async fn refused_names_fail_over_in_few_requests_and_after_the_others() {
+    let (mut zone, mut clusters) = zone_with_check(200, "missing").await;
+    assert_eq!(zone.writer.zone.quarantine().len(), 200);
+    for (cluster, network) in [("a", "52.0."), ("b", "52.1.")] {
+        let batches = zone.fixture.service.batches(&zone.fixture.zone).len();
+        let requests = fail_cluster(&mut zone, &mut clusters, 200, cluster).await;
+        assert!(requests <= 5, "{requests} requests after the failure of {cluster}");
+        assert_eq!(zone.fixture.lines().iter().find(|line| line.contains(network)), None);
+        let first = &zone.fixture.service.batches(&zone.fixture.zone)[batches];
+        assert!(first.iter().all(|change| change.set.name.contains("-plain")), "{first:?}");
+    }
+}
+
+#[rstest]
+#[case::corrected(true, "A:b=10 52.1.0.0, A:c=10 52.2.0.0")]
+#[case::failed(false, "A:b=10 52.1.0.0")]
+#[tokio::test]
+async fn a_refusal_ends_with_its_set(#[case] is_corrected: bool, #[case] expected: &str) {
+    let (mut zone, mut clusters) = zone_with_check(1, "missing").await;
+    if is_corrected {
+        clusters.put("c", "h0", "52.2.0.0 set-identifier=c aws-weight=10 aws-health-check-id=b6c1");
+    } else {
+        clusters.set_ready("c", "h0", false);
+    }
+    fail_cluster(&mut zone, &mut clusters, 1, "a").await;
+    assert_eq!(zone.sets("h0.example.com"), expected);
+    assert!(zone.writer.zone.quarantine().is_empty());
+}
+
+#[tokio::test]
+async fn a_name_returns_from_its_fallback_when_the_refused_check_exists() {
+    let (mut zone, mut clusters) = zone_with_check(1, "missing").await;
+    fail_cluster(&mut zone, &mut clusters, 1, "a").await;
+    assert!(zone.sets("h0.example.com").contains("mcdns-fallback/"));
+    zone.fixture.service.add_health_check("missing");
+    zone.publish_from(&clusters.source(), Scope::Zone).await;
+    assert_eq!(zone.sets("h0.example.com"), "A:b=10 52.1.0.0, A:c=10 52.2.0.0");
+}

@@ -43,6 +43,29 @@ async fn a_rejection_without_a_name_is_bisected() {
 }
 
 #[tokio::test]
+async fn a_failover_shares_no_request_with_those_of_refused_names() {
+    let fixture = Fixture::new();
+    let wanted = |addresses: &str| {
+        let lines: Vec<String> = (0..40).map(|index| format!("n{index} 60 A {addresses}")).collect();
+        desired(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+    };
+    let mut writer = fixture.writer(&json!({}));
+    writer.converge(&wanted("192.0.2.1 / 192.0.2.2")).await;
+    let refused = || (0..40).step_by(2).map(|index| format!("n{index}.example.com"));
+    refused().for_each(|owner| fixture.service.refuse(&owner, Some("It cannot be done.")));
+    writer.step(&wanted("192.0.2.1 / 192.0.2.2 / 192.0.2.3"), Scope::Zone).await;
+    fixture.service.refuse("n0.example.com", None);
+
+    let (calls, batches) = (fixture.service.log().len(), fixture.service.batches(&fixture.zone).len());
+    let step = writer.step(&wanted("192.0.2.2"), Scope::Zone).await;
+    let first = fixture.service.log().into_iter().skip(calls).find(|call| call.action == "ChangeResourceRecordSets");
+    assert_eq!(first.map(|call| call.refused), Some(None));
+    let written = fixture.service.batches(&fixture.zone).swap_remove(batches);
+    assert_eq!(written.iter().filter(|change| change.set.values == ["192.0.2.2"]).count(), 20);
+    assert_eq!(step.done, 21, "the refused names are tried too");
+}
+
+#[tokio::test]
 async fn a_full_zone_refuses_excess_names_with_the_aws_message() {
     let fixture = Fixture::new();
     fixture.service.set_quota(12);

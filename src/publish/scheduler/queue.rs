@@ -2,7 +2,8 @@
 //!
 //! The *urgency* of a change is its priority: failovers of global, regional and availability zone names, in that order,
 //! and then routine changes. An *interim change* is a reduced change that removes failed targets from a name while its
-//! full change has to wait. A *lane* is the changes of one namespace.
+//! full change has to wait. A *lane* is the changes of one namespace. A *suspect* is the failover of a name whose last
+//! change the provider has refused. It has the lowest urgency of a failover, and follows all others of that urgency.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -19,6 +20,8 @@ use tokio::time::Instant;
 
 use crate::budget::Demand;
 
+const SUSPECT_URGENCY: Urgency = Urgency::AvailabilityZone;
+
 /// Holds at most one change per name. Within one urgency, namespaces take turns, and the changes of each are
 /// sent first in, first out.
 #[derive(Default)]
@@ -26,6 +29,8 @@ pub(crate) struct Queue {
     entries: HashMap<OwnerName, QueuedChange>,
     /// The names that can be sent, indexed by urgency.
     ready: [Turns<OwnerName>; 4],
+    /// The suspects that can be sent. They are not in `ready`, but count towards `ready_cost`.
+    suspects: Turns<OwnerName>,
     ready_cost: [u64; 4],
     total_cost: u64,
     /// The number of changes that are not routine, in any state.
@@ -42,6 +47,7 @@ pub(crate) struct Queue {
 pub(super) struct QueuedChange {
     pub(super) change: Arc<Change>,
     pub(super) urgency: Urgency,
+    pub(super) is_suspect: bool,
     pub(super) lane: Lane,
     pub(super) cost: u64,
     pub(super) state: ChangeState,
@@ -84,15 +90,23 @@ impl Queue {
         })
     }
 
+    /// Whether the queued change of the same name would have written the records that this one replaces.
+    pub(crate) fn precedes(&self, change: &Change) -> bool {
+        self.get(change.owner())
+            .is_some_and(|queued| queued.change.after() == change.before().map(|before| &before.group))
+    }
+
     /// Adds a change. If it replaces one for the same name, it inherits that position, unless the old change is
-    /// `ChangeState::Stale`.
-    pub(super) fn push(&mut self, change: Change, urgency: Urgency, lane: Lane, cost: u64) {
+    /// `ChangeState::Stale`. `was_refused` says that the name is quarantined.
+    pub(super) fn push(&mut self, change: Change, urgency: Urgency, was_refused: bool, lane: Lane, cost: u64) {
+        let is_suspect = was_refused && urgency != Urgency::Routine;
         self.last_position += 1;
         let earlier = self.remove(change.owner()).filter(|entry| entry.state != ChangeState::Stale);
         let position = earlier.map_or(self.last_position, |entry| entry.position);
         self.insert(QueuedChange {
             change: Arc::new(change),
-            urgency,
+            urgency: if is_suspect { SUSPECT_URGENCY } else { urgency },
+            is_suspect,
             lane,
             cost,
             state: ChangeState::Ready,
@@ -101,11 +115,15 @@ impl Queue {
         });
     }
 
+    fn turns(&mut self, urgency: Urgency, is_suspect: bool) -> &mut Turns<OwnerName> {
+        if is_suspect && urgency == SUSPECT_URGENCY { &mut self.suspects } else { &mut self.ready[urgency as usize] }
+    }
+
     fn insert(&mut self, entry: QueuedChange) {
         let owner = entry.change.owner().clone();
         match &entry.state {
             ChangeState::Ready | ChangeState::Interim => {
-                self.ready[entry.urgency as usize].insert(&entry.lane, entry.position, owner.clone());
+                self.turns(entry.urgency, entry.is_suspect).insert(&entry.lane, entry.position, owner.clone());
                 self.ready_cost[entry.urgency as usize] += entry.cost;
             }
             ChangeState::Postponed(until) => _ = self.postponed.insert((*until, owner.clone())),
@@ -123,7 +141,7 @@ impl Queue {
         self.urgent -= usize::from(entry.urgency != Urgency::Routine);
         match &entry.state {
             ChangeState::Ready | ChangeState::Interim => {
-                self.ready[entry.urgency as usize].remove(&entry.lane, entry.position);
+                self.turns(entry.urgency, entry.is_suspect).remove(&entry.lane, entry.position);
                 self.ready_cost[entry.urgency as usize] -= entry.cost;
             }
             ChangeState::Postponed(until) => _ = self.postponed.remove(&(*until, owner.clone())),
@@ -164,12 +182,13 @@ impl Queue {
     }
 
     pub(super) fn first(&self, urgency: Urgency) -> Option<&QueuedChange> {
-        self.get(self.ready[urgency as usize].first()?)
+        let suspect = if urgency == SUSPECT_URGENCY { self.suspects.first() } else { None };
+        self.get(self.ready[urgency as usize].first().or(suspect)?)
     }
 
     /// Lets the other namespaces of this urgency go first.
-    pub(super) fn end_turn(&mut self, urgency: Urgency, lane: &str) {
-        self.ready[urgency as usize].end_turn(lane);
+    pub(super) fn end_turn(&mut self, urgency: Urgency, is_suspect: bool, lane: &str) {
+        self.turns(urgency, is_suspect).end_turn(lane);
     }
 
     /// Whether the changes that can be sent with this urgency are at least `count`, and all in this lane.
@@ -189,7 +208,7 @@ impl Queue {
     }
 
     pub(crate) fn has_ready(&self) -> bool {
-        self.ready.iter().any(|names| !names.is_empty())
+        self.has_ready_urgent() || !self.ready[Urgency::Routine as usize].is_empty()
     }
 
     pub(super) fn postponed(&self) -> impl Iterator<Item = &(Instant, OwnerName)> {
@@ -215,7 +234,7 @@ impl Queue {
     }
 
     pub(crate) fn has_ready_urgent(&self) -> bool {
-        self.ready[..Urgency::Routine as usize].iter().any(|names| !names.is_empty())
+        self.ready[..Urgency::Routine as usize].iter().chain([&self.suspects]).any(|names| !names.is_empty())
     }
 
     pub(crate) fn changes(&self) -> impl Iterator<Item = &Change> {

@@ -3,6 +3,7 @@
 mod etcd;
 pub(crate) mod external_dns;
 pub(crate) mod outage;
+mod refusals;
 pub(crate) mod rfc2136;
 mod route53;
 mod skydns;

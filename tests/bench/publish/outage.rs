@@ -29,8 +29,14 @@ const POLL: Duration = Duration::from_millis(20);
 /// The time in which the bucket of requests refills.
 const REST: Duration = Duration::from_secs(5);
 
-/// Publishes without limits, restarts mcdns with its default quotas, and makes all endpoints of one cluster unready.
+/// Measures each part. A part that fails does not stop the other.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
+    report.attempt("200 refused names in Route 53", super::refusals::measure);
+    lose_cluster(setup, report)
+}
+
+/// Publishes without limits, restarts mcdns with its default quotas, and makes all endpoints of one cluster unready.
+fn lose_cluster(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let records = if setup.small { 200 } else { 1000 };
     let endpoints = 2 * records;
     let shape = Shape { clusters: 2, regions: 2, availability_zones: 1, records, clusters_per_record: 2, endpoints };

@@ -51,18 +51,22 @@ pub(super) async fn measure(report: &mut Report) -> anyhow::Result<()> {
     let id = service.create_zone(APEX, false, &[]);
     let credentials = tempfile::NamedTempFile::new().context("no temporary file")?;
     fs::write(credentials.path(), CREDENTIALS)?;
-    let section = section(&service, credentials.path(), &json!({"changes": {"burst": BURST}}));
-    let apex: OwnerName = APEX.parse()?;
-    let made = mcdns_route53::open("aws", std::slice::from_ref(&apex), &manager()?, &section);
-    let publisher = made.map_err(|faults| anyhow!(mcdns_publish::SettingError::texts(faults).join("; ")))?;
     let (_leading, leads) = watch::channel(true);
-    let (options, guard) = (PlanOptions::default(), GuardOptions::default());
-    let mut zone =
-        PublishedZone::new(Arc::clone(&publisher), manager()?, apex.clone(), options, guard, Arc::new(leads));
+    let mut zone = open(&section(&service, credentials.path(), &json!({"changes": {"burst": BURST}})), leads)?;
+    let publisher = Arc::clone(zone.publisher());
 
     let mut wishes = wishes(NAMES)?;
     first(report, &service, &id, &mut zone, &wishes).await?;
     changes(report, &service, &publisher, &mut zone, &mut wishes).await
+}
+
+/// Opens the zone at a publisher with these settings.
+pub(super) fn open(section: &Value, leads: watch::Receiver<bool>) -> anyhow::Result<PublishedZone> {
+    let apex: OwnerName = APEX.parse()?;
+    let made = mcdns_route53::open("aws", std::slice::from_ref(&apex), &manager()?, section);
+    let publisher = made.map_err(|faults| anyhow!(mcdns_publish::SettingError::texts(faults).join("; ")))?;
+    let (options, guard) = (PlanOptions::default(), GuardOptions::default());
+    Ok(PublishedZone::new(publisher, manager()?, apex, options, guard, Arc::new(leads)))
 }
 
 /// The settings of a publisher that reaches only the fake.
@@ -146,7 +150,7 @@ async fn changes(
 }
 
 /// Returns the step if it wrote all `names` without an error, and fails otherwise.
-fn whole(step: Step, names: usize) -> anyhow::Result<Step> {
+pub(super) fn whole(step: Step, names: usize) -> anyhow::Result<Step> {
     if let Some(error) = step.error {
         return Err(error.into());
     }
