@@ -8,6 +8,7 @@
 //! that began after the outage has arrived. Status reports still use it, but no change is planned or sent.
 //!
 //! A *preview* is a plan that is only shown to a user (`mcdns plan`). It has a listing of its own.
+//! *Drift* is a change that another writer has made to mcdns's records.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -49,6 +50,8 @@ pub(crate) struct ProviderCache {
     changed_during_read: BTreeSet<OwnerName>,
     /// Names that were written since the listing for a preview began; `None` if no preview is pending.
     changed_during_preview: Option<BTreeSet<OwnerName>>,
+    /// The names with drift that a read has shown, and that has not been repaired.
+    drifted: BTreeSet<OwnerName>,
     referrers: Referrers,
 }
 
@@ -91,6 +94,7 @@ impl ProviderCache {
     pub(crate) fn clear(&mut self) {
         self.current = None;
         self.invalidated.clear();
+        self.drifted.clear();
     }
 
     /// Invalidates a name that another writer may have changed, so that it is read again before it is planned.
@@ -116,6 +120,30 @@ impl ProviderCache {
                 .map(|zone| zone.names.iter().flat_map(|(name, one)| one.all_sets().map(move |set| (name, set))));
             !cached.eq(listed)
         })
+    }
+
+    /// The names at which a listing shows other records of mcdns than the cache.
+    pub(crate) fn drift_in(&self, listing: &CurrentZone) -> BTreeSet<OwnerName> {
+        let Some(cached) = &self.current else { return BTreeSet::new() };
+        let differs = |name: &&OwnerName| own_group(cached.names.get(*name)) != own_group(listing.names.get(*name));
+        cached.ours().chain(listing.ours()).filter(differs).cloned().collect_btree()
+    }
+
+    pub(crate) fn drifted(&self) -> &BTreeSet<OwnerName> {
+        &self.drifted
+    }
+
+    pub(crate) fn drifted_mut(&mut self) -> &mut BTreeSet<OwnerName> {
+        &mut self.drifted
+    }
+
+    /// Stores the result of reading one name.
+    pub(crate) fn refresh(&mut self, owner: &OwnerName, existing: Option<CurrentName>) {
+        if self.current().is_some_and(|cached| own_group(cached.names.get(owner)) != own_group(existing.as_ref())) {
+            self.drifted.insert(owner.clone());
+        }
+        self.update(owner, existing);
+        self.mark_valid(owner);
     }
 
     /// The names to read before the scope is planned; `None` if the entire zone must be read.
@@ -183,6 +211,7 @@ impl ProviderCache {
     }
 
     pub(crate) fn replace(&mut self, listing: CurrentZone) {
+        self.drifted.extend(self.drift_in(&listing));
         self.trust = Trust::Trusted;
         self.published = listing.ours().count();
         self.referrers.is_complete = false;
@@ -269,6 +298,10 @@ impl Referrers {
             self.by_target.entry(target).or_default().insert(group.owner().clone());
         }
     }
+}
+
+fn own_group(existing: Option<&CurrentName>) -> Option<&Group> {
+    existing.filter(|existing| existing.ownership == Ownership::Ours).map(|existing| &existing.group)
 }
 
 /// Overrides a listing with the cached state of the names that changed while it ran.

@@ -11,7 +11,7 @@
 //!
 //! Names that change during a step are handled in the next step, in their newest state. After an error, the task backs
 //! off and retries. The zones of a publisher are listed one at a time. Listing 10,000 names is slow, so changed names
-//! are published meanwhile. A client's request for a plan uses a separate listing.
+//! are published meanwhile. A client's request for a plan uses a separate listing, and causes no write.
 //!
 //! The exception is an outage of the provider, whichever call meets it. Nothing is then published until a comparison
 //! has succeeded, because the provider may have been restored or replaced.
@@ -331,7 +331,8 @@ impl Driver {
         self.previewing = None;
         let (read, now) = (self.zone.end_preview(read), self.now());
         match &read {
-            Ok(read) => self.stale |= self.zone.state().cache.differs_from(read),
+            // The counts of a dry run should agree with the plan, and its comparison writes nothing.
+            Ok(read) => self.stale |= self.zone.config().is_dry_run && self.zone.state().cache.differs_from(read),
             Err(error) => self.record_error(error),
         }
         if !self.preview_replies.is_empty() {
@@ -339,6 +340,11 @@ impl Driver {
                 Ok(read) => self.zone.plan_from(read, &*self.source, now).await,
                 Err(error) => Err(error.clone()),
             };
+            if let (Ok(read), Ok(plan)) = (&read, &plan)
+                && self.zone.record_previewed_drift(read, plan)
+            {
+                self.refresh_with(|_| ());
+            }
             for reply in self.preview_replies.drain(..) {
                 // The client may have disconnected.
                 let _ = reply.send(plan.clone());
@@ -398,6 +404,10 @@ impl Driver {
         // The checksum of a hold covers the published records, so it must be recomputed when they change.
         if let Some(name) = self.zone.last_plan().held_names().find(|name| done.contains(name)) {
             self.inbox.fill(|pending| _ = pending.again.insert(name.clone(), Cause::Retry));
+        }
+        let repaired = self.zone.take_repaired(&done);
+        if !repaired.is_empty() {
+            self.report_sender.send_modify(|report| report.repairs.add(repaired));
         }
         self.advance_reviews(&step, &done);
         step

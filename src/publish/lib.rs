@@ -84,7 +84,7 @@ pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, Zon
 pub use publishing::{Publishing, ReportChanges};
 pub use quarantine::Quarantined;
 pub use records::address_rrsets;
-pub use report::{PublishedCondition, QuarantineReport, Unsent, ZoneReport};
+pub use report::{PublishedCondition, QuarantineReport, Repairs, Unsent, ZoneReport};
 pub use routed::{RoutedName, Translation};
 pub use routers::{AnnotationRouter, ClientRouter};
 pub use section::{Overlap, SettingError, parse_section};

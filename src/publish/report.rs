@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Timestamp,
-    check::{Finding, FindingCode},
+    check::{Finding, FindingCode, Reason},
     collections::CollectBTree as _,
 };
 use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
@@ -41,6 +41,12 @@ pub struct ZoneReport {
     pub held: Vec<HeldChanges>,
     /// Names left unchanged.
     pub skipped: Vec<Skipped>,
+    /// Names whose records another writer has changed, and that the next comparison will repair.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub drifted: Vec<OwnerName>,
+    /// Such names that were repaired since startup.
+    #[serde(skip)]
+    pub repairs: Repairs,
     /// The last error, until a call succeeds again.
     pub last_error: Option<String>,
     /// The kind of that error; see [`PublishError::kind`](crate::PublishError::kind).
@@ -51,6 +57,22 @@ pub struct ZoneReport {
     pub calls: u64,
     /// Comparisons of the entire zone since startup.
     pub comparisons: u64,
+}
+
+/// The repairs of records that another writer had changed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Repairs {
+    /// The number of repaired names.
+    pub count: usize,
+    /// The name that was repaired last.
+    pub last: Option<OwnerName>,
+}
+
+impl Repairs {
+    pub(crate) fn add(&mut self, mut names: Vec<OwnerName>) {
+        self.count += names.len();
+        self.last = names.pop();
+    }
 }
 
 /// One name that was refused.
@@ -128,6 +150,8 @@ impl ZoneReport {
             quarantined: Vec::new(),
             held: Vec::new(),
             skipped: Vec::new(),
+            drifted: Vec::new(),
+            repairs: Repairs::default(),
             last_error: None,
             last_error_kind: None,
             changes: 0,
@@ -140,7 +164,8 @@ impl ZoneReport {
     /// changes and errors. The counters are kept.
     pub(crate) fn reset_for_term(&mut self, zone: &ZoneConfig, leading: bool) {
         let Self { changes, calls, comparisons, .. } = *self;
-        *self = Self { leading, changes, calls, comparisons, ..Self::new(zone) };
+        let repairs = std::mem::take(&mut self.repairs);
+        *self = Self { leading, repairs, changes, calls, comparisons, ..Self::new(zone) };
     }
 
     /// Updates the report with the current state of the zone.
@@ -159,9 +184,12 @@ impl ZoneReport {
             retry_in: (one.until.0 - now.0).max(0),
         });
         self.quarantined = quarantine.collect();
+        let is_unplanned = |owner: &&OwnerName| !scheduler.queue().is_queued(owner) && !zone.is_dry_run;
+        self.drifted = cache.drifted().iter().filter(is_unplanned).cloned().collect();
         let nothing_left = Unsent::of(state, scheduler) == Unsent::default()
             && self.held.is_empty()
             && self.skipped.is_empty()
+            && self.drifted.is_empty()
             && self.quarantined.is_empty();
         self.in_sync = cache.current().is_some() && self.pending == 0 && nothing_left && self.last_error.is_none();
     }
@@ -212,6 +240,16 @@ impl ZoneReport {
         let records = if self.last_error_kind == Some("no-zone") { "" } else { "existing records stay, and " };
         let help = format!("{remedy}; {records}mcdns retries");
         Some(Finding::new(FindingCode::PublisherFailing, message).help(help))
+    }
+
+    /// The records that another writer has changed, as a finding.
+    pub fn drift(&self) -> Option<Finding> {
+        let (first, others) = self.drifted.split_first()?;
+        let more = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
+        let message = format!("{} at {}: another writer has changed {first}{more}", self.zone, self.publisher);
+        let help = "mcdns undoes that within about ten minutes, as `mcdns plan` shows; to keep the change, make it in \
+                    the objects that the name comes from";
+        Some(Finding::new(Reason::RecordsDrifted, message).help(help))
     }
 
     /// The condition of the Domain of the zone.

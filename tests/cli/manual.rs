@@ -305,6 +305,8 @@ fn zone_report() -> ZoneReport {
         quarantined: Vec::new(),
         held: Vec::new(),
         skipped: Vec::new(),
+        drifted: Vec::new(),
+        repairs: mcdns_publish::Repairs::default(),
         last_error: None,
         last_error_kind: None,
         changes: 0,

@@ -12,7 +12,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 use support::route53::{RecordSet, Route53, Routing};
 
-use crate::program::{FINDINGS, Program, Scratch, finish, mcdns, replace, text, until_equal};
+use crate::program::{FINDINGS, Program, Scratch, finish, mcdns, replace, text, until_equal, until_page_has};
 
 const LOAD_BALANCER: &str = "a-1.us-east-2.elb.amazonaws.com";
 
@@ -107,6 +107,26 @@ fn a_change_of_weights_alone_reaches_route_53() {
         fixture.set(&blue_green(written));
         until_equal("the weights are published", &expected.map(Routing::Weight).to_vec(), weights);
     }
+}
+
+#[test]
+fn a_plan_reports_an_edit_by_hand_and_the_history_lists_its_repair() {
+    let fixture = Fixture::new(&json!([entry("www.example.com", "A", "192.0.2.1")]));
+    let program = fixture.run();
+    let addresses = || {
+        let records = fixture.service.records(&fixture.zone).into_iter();
+        records.filter(|set| set.name == "www.example.com.").flat_map(|set| set.values).collect::<Vec<_>>()
+    };
+    until_equal("the name is published", &vec!["192.0.2.1".to_owned()], addresses);
+    fixture.service.put_foreign(&fixture.zone, RecordSet::new("www.example.com", "A", 60, &["192.0.2.9"]));
+    until_page_has(&program, "/api/v1/plan", "192.0.2.9");
+    until_page_has(&program, FINDINGS, "another writer has changed www.example.com");
+    assert_eq!(addresses(), ["192.0.2.9"]);
+
+    fixture.set(&json!([entry("www.example.com", "A", "192.0.2.2")]));
+    until_page_has(&program, "/api/v1/timeline", "www.example.com was restored at target");
+    assert_eq!(addresses(), ["192.0.2.2"]);
+    until_equal("the finding ends", &false, || program.page(FINDINGS).1.contains("records-drifted"));
 }
 
 #[test]

@@ -84,7 +84,7 @@ pub(super) fn tone(kind: EntryKind) -> Tone {
     use EntryKind as Kind;
     match kind {
         Kind::Down | Kind::MemberLost | Kind::Hold | Kind::Problem | Kind::Dispute => Tone::Bad,
-        Kind::Failover | Kind::HolderChanged | Kind::CheckFailed => Tone::Warn,
+        Kind::Failover | Kind::HolderChanged | Kind::CheckFailed | Kind::Repair => Tone::Warn,
         Kind::Failback
         | Kind::Recovered
         | Kind::MemberReturned

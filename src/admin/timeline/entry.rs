@@ -62,6 +62,8 @@ pub enum EntryKind {
     CheckFailed,
     /// It passes again, or was removed.
     CheckCleared,
+    /// A publisher has restored records that another writer had changed.
+    Repair,
     // An entry that a newer version of mcdns has written, and whose kind this version does not know.
     /// A kind of a later release.
     #[serde(other)]
@@ -138,6 +140,7 @@ impl EntryKind {
             Self::HolderChanged => "New holder",
             Self::CheckFailed => "Check failed",
             Self::CheckCleared => "Check cleared",
+            Self::Repair => "Repair",
             Self::Other => "Other",
         }
     }

@@ -76,7 +76,7 @@ impl Unresolved {
             Kind::Problem | Kind::ProblemEnded => (Condition::Problem, entry.kind == Kind::Problem),
             Kind::Pin | Kind::PinEnded => (Condition::Pin, entry.kind == Kind::Pin),
             Kind::Dispute | Kind::DisputeEnded => (Condition::Dispute, entry.kind == Kind::Dispute),
-            Kind::Edit | Kind::HolderChanged | Kind::Started | Kind::Other => return,
+            Kind::Edit | Kind::HolderChanged | Kind::Repair | Kind::Started | Kind::Other => return,
         };
         if entry.kind == Kind::Undrain {
             self.forget(Condition::CompleteDrain, &entry.subject);

@@ -613,6 +613,8 @@ reasons! {
         NameOverQuota = "name-over-quota",
         /// Another writer, such as external-dns, has the name at the provider.
         NameOwnedElsewhere = "name-owned-elsewhere",
+        /// A plan has shown that another writer changed published records, which mcdns has not restored yet.
+        RecordsDrifted = "records-drifted",
         // Every new leader goes through this state, so it gets no Event.
         /// The queued changes of a zone take more than ten seconds.
         PublishBacklog = "publish-backlog" [event: Never],

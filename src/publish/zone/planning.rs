@@ -252,6 +252,7 @@ impl PublishedZone {
     }
 
     fn enqueue(&mut self, source: &dyn WantedSource, plan: &Plan, scope: &Scope, routine: &BTreeSet<OwnerName>) {
+        self.retain_planned_drift(plan, scope);
         let owners: Vec<OwnerName> = plan.changes.iter().map(|change| change.owner().clone()).collect();
         let namespaces = if owners.is_empty() { BTreeMap::new() } else { source.namespaces(owners) };
         // The source no longer knows a deleted name, so its namespace is taken from the cause of the deletion.

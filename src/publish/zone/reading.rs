@@ -88,8 +88,7 @@ impl PublishedZone {
             let ReadName::Standing(existing) = self.config.publisher.read_name(&self.config.apex, &owner).await? else {
                 return self.reload_zone().await.map(|()| true);
             };
-            self.cache.update(&owner, existing.map(|existing| *existing));
-            self.cache.mark_valid(&owner);
+            self.cache.refresh(&owner, existing.map(|existing| *existing));
         }
         Ok(false)
     }

@@ -60,6 +60,7 @@ impl ProblemList {
                 }
                 None => {
                     of_zone.extend(delays(report, handle, backlog));
+                    of_zone.extend(report.drift());
                     of_names.extend(held_names(report, handle));
                     match report.last_error {
                         Some(_) => skip("not checked, because the provider fails"),

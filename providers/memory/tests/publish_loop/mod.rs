@@ -626,12 +626,32 @@ async fn the_deletions_of_a_dynamic_update_are_not_held() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drift_that_a_preview_has_read_is_repaired_at_once() {
+async fn drift_that_a_preview_has_read_is_reported_and_left_to_the_next_comparison() {
     let setup = Setup::new(&["www 60 A 192.0.2.1"]);
     setup.until("in sync", |report| report.in_sync).await;
     setup.store.take(&apex(), &name("www.example.com"));
     let began = tokio::time::Instant::now();
-    setup.handle.preview().await.expect("a plan");
-    setup.until("repaired", |report| report.changes == 2).await;
-    assert_eq!(began.elapsed(), Duration::ZERO);
+    assert_eq!(setup.handle.preview().await.expect("a plan").changes.len(), 1);
+    let report = setup.handle.report().borrow().clone();
+    assert!(!report.in_sync && report.drift().is_some_and(|finding| finding.message.contains("www.example.com")));
+    let report = setup.until("repaired", |report| report.changes == 2).await;
+    assert!(began.elapsed() >= Duration::from_mins(9), "{:?}", began.elapsed());
+    assert!(report.in_sync && report.drift().is_none());
+    assert_eq!((report.repairs.count, report.repairs.last), (1, Some(name("www.example.com"))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_change_of_another_writer_counts_as_a_repair() {
+    let setup = Setup::new(&["api 60 A 192.0.2.1", "www 60 A 192.0.2.1"]);
+    setup.until("in sync", |report| report.in_sync).await;
+    setup.source.set_records(&["api 60 A 192.0.2.2", "www 60 A 192.0.2.1"]);
+    assert_eq!(setup.handle.preview().await.expect("a plan").changes.len(), 1);
+    assert_eq!(setup.handle.report().borrow().drifted, []);
+    assert_eq!(setup.until("compared", |report| report.changes == 3).await.repairs.count, 0);
+
+    setup.store.take(&apex(), &name("www.example.com"));
+    assert_eq!(setup.until("compared", |report| report.changes == 4).await.repairs.count, 1);
+    setup.store.take(&apex(), &name("www.example.com"));
+    setup.drift(&["www"]).await;
+    assert_eq!(setup.until("watched", |report| report.changes == 5).await.repairs.count, 2);
 }

@@ -58,6 +58,9 @@ impl Recorder {
             self.holds_revision = holds_revision;
             self.record_holds(timeline, &release::summaries(admin, &state.holds()), engine, now);
         }
+        if is_review && let Some(publishing) = admin.runtime.publishing() {
+            self.record_repairs(timeline, publishing.reports(), now);
+        }
         if is_review || !commit.new_problems.is_empty() || !commit.ended_problems.is_empty() {
             self.record_problems(timeline, &admin.runtime.problems(), now);
         }

@@ -7,8 +7,10 @@
 mod edits;
 mod installation;
 mod pins;
+mod repairs;
 mod workloads;
 
+use mcdns_dns::OwnerName;
 use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
 use mcdns_runtime::{Commit, State, TOGETHER_MILLIS};
 
@@ -45,6 +47,8 @@ pub(crate) struct Recorder {
     last_restored: Option<u64>,
     /// The revision of the engine's holds when they were last recorded.
     holds_revision: u64,
+    /// The number of repaired names that have entries, by publisher and zone.
+    repairs: SortedMap<(String, OwnerName), usize>,
     actions: Vec<Action>,
 }
 
