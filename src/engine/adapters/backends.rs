@@ -23,8 +23,10 @@ pub(super) struct Backends {
     pub(super) services: SortedMap<NamespacedName, EndpointCount>,
     /// The endpoints of the Services that did not fit into `services`; `None` if no Service needs to be ready.
     unlisted: Option<EndpointCount>,
-    /// Whether the rules can serve requests without a counted endpoint, as with an `ExternalName` Service.
+    /// Whether the rules forward to something whose endpoints cannot be counted, such as an `ExternalName` Service.
     pub(super) has_others: bool,
+    /// Whether an object asks to stay without a ready endpoint.
+    pub(super) allows_unready: bool,
 }
 
 impl Backends {
@@ -45,6 +47,7 @@ impl Backends {
             self.add_unlisted(count);
         }
         self.has_others |= other.has_others;
+        self.allows_unready |= other.allows_unready;
     }
 
     fn add_unlisted(&mut self, count: EndpointCount) {
@@ -58,12 +61,18 @@ impl Backends {
 
     /// Whether the rules forward nothing, like a redirect or a fixed response.
     pub(super) fn is_empty(&self) -> bool {
-        !self.has_others && self.unlisted.is_none()
+        !self.has_others && !self.allows_unready && self.unlisted.is_none()
+    }
+
+    /// Whether the rules count as ready without a ready endpoint. The backends that can be counted decide, if there are
+    /// any.
+    pub(super) fn need_no_endpoint(&self) -> bool {
+        self.allows_unready || self.has_others && self.unlisted.is_none()
     }
 
     /// Whether no request can be served.
     pub(super) fn is_down(&self) -> bool {
-        !self.has_others && self.total().is_some_and(|count| count.ready == 0)
+        !self.allows_unready && self.total().is_some_and(|count| count.ready == 0)
     }
 }
 
@@ -135,7 +144,7 @@ impl View<'_> {
         let unlisted = services.filter(|all| all.is_empty()).map(|_| EndpointCount::default());
         let mut backends = Backends { unlisted, ..Backends::default() };
         for name in services.unwrap_or_default() {
-            backends.has_others |= self.allows_unready(name);
+            backends.allows_unready |= self.allows_unready(name);
             if self.is_external_name(name) {
                 backends.has_others = true;
             } else {

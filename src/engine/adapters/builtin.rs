@@ -150,7 +150,7 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
             (count(view, cluster, &written), written.is_idle_canary)
         });
         export.endpoints = backends.total();
-        export.allows_unready = backends.has_others;
+        export.allows_unready = backends.need_no_endpoint();
         forwarding.services.clone_from(&backends.services);
         forwarding.path.is_unmatched = rule.is_none() && !backends.is_empty();
         if *is_idle_canary {
@@ -172,10 +172,10 @@ pub(super) fn carry_over(new: &IngressFact, previous: &IngressFact, now: Timesta
 fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> Backends {
     let scope = &view.key.scope;
     let mut backends = Backends::default();
-    backends.has_others |= written.allows_unready;
+    backends.allows_unready |= written.allows_unready;
     for name in &written.services {
         let name = NamespacedName::new(&view.key.namespace, name);
-        backends.has_others |= view.allows_unready(&name);
+        backends.allows_unready |= view.allows_unready(&name);
         if view.is_external_name(&name) {
             backends.has_others = true;
         } else if !view.slices(scope, &name).is_empty() {

@@ -29,7 +29,10 @@ impl<'a> IngressBackends<'a> {
     pub(super) fn readiness(&self) -> (Option<EndpointCount>, bool) {
         let mut backends = self.of_all_hosts();
         let allows_unready = backends.remove(UNCOUNTED_BACKEND);
-        if backends.is_empty() {
+        let mut by_host = self.normal_hosts().map(|host| self.of_host(&host));
+        let asks_to_stay = by_host.any(|own| own.len() > 1 && own.contains(UNCOUNTED_BACKEND));
+        // A host name with only uncounted backends keeps the cluster, whatever the endpoints of the others.
+        if backends.is_empty() || allows_unready && !asks_to_stay {
             return (None, allows_unready);
         }
         (backends.into_iter().map(|service| self.endpoints(service)).sum(), allows_unready)

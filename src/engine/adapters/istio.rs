@@ -11,7 +11,7 @@ use mcdns_model::{
     NamespacedName, ResourceKind,
     check::{Finding, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    discovery::{IstioRule, RouterFact, RouterObject, VirtualService},
+    discovery::{IstioRule, RouteBackends, RouterFact, RouterObject, VirtualService},
 };
 
 use self::parent::Parent;
@@ -103,17 +103,17 @@ fn count<'r>(view: &mut View<'_>, rules: &'r [IstioRule]) -> Vec<(&'r IstioRule,
 }
 
 /// Counts the backends of a delegate VirtualService; Istio allows only one level of delegation. With a discovery
-/// selector, an unknown delegate may exist and merely lack the selected labels, so it is assumed to work.
+/// selector, an unknown delegate may exist and merely lack the selected labels, so it is a backend that cannot be counted.
 fn count_delegate(view: &mut View<'_>, name: &NamespacedName) -> Backends {
-    let (mut backends, has_others) = match view.router(ResourceKind::VirtualService, name) {
+    match view.router(ResourceKind::VirtualService, name) {
         Some(RouterObject { fact: RouterFact::VirtualService(delegate), allows_unready, .. }) => {
-            (view.count(&delegate.backends), *allows_unready)
+            let mut backends = view.count(&delegate.backends);
+            backends.allows_unready |= *allows_unready;
+            backends
         }
-        _ if view.options.selector.requirements.is_empty() => (view.count_services(Some(&[])), false),
-        _ => (Backends::default(), true),
-    };
-    backends.has_others |= has_others;
-    backends
+        _ if view.options.selector.requirements.is_empty() => view.count_services(Some(&[])),
+        _ => view.count(&RouteBackends { services: None, has_others: true }),
+    }
 }
 
 /// Collects the rules that apply at a Gateway. If none does, all rules are used.

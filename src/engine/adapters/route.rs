@@ -26,7 +26,7 @@ impl Served<'_> {
     pub(super) fn into_export(self, source: SourceKind, cluster: &ClusterName, allows_unready: bool) -> Export {
         Export {
             endpoints: self.backends.total(),
-            allows_unready: allows_unready || self.backends.has_others,
+            allows_unready: allows_unready || self.backends.need_no_endpoint(),
             target_annotation: self.target_annotation.map(Into::into),
             forwarding: Some(Forwarding { services: self.backends.services, ..self.forwarding }.into()),
             ..Export::new(source, cluster.clone(), self.addresses.into_iter().collect())

@@ -59,7 +59,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
             let was_down = served.backends.is_down();
             served.backends.add(&children.of(&host));
             if served.backends.is_down() && !was_down && !object.allows_unready {
-                served.backends.has_others = true;
+                served.backends.allows_unready = true;
                 served.forwarding.path.block(&targets, "no child route has a ready backend");
             }
         }
@@ -83,7 +83,7 @@ fn children(view: &mut View<'_>) -> RuleTable {
             parents.push(name.clone());
             for rule in rules {
                 let mut backends = view.count(&rule.backends);
-                backends.has_others |= allows_unready;
+                backends.allows_unready |= allows_unready;
                 table.push(&matches(rule), false, &backends);
             }
         }

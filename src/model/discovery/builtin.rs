@@ -162,9 +162,11 @@ impl IngressFact {
         if let Some(challenge) = self.backends.get(host).filter(|backends| backends.is_challenge) {
             return challenge.clone();
         }
+        let services: BTreeSet<_> = self.backends.values().flat_map(|one| &one.services).cloned().collect_btree();
+        let mut deciding = self.backends.values().filter(|rule| services.is_empty() || !rule.services.is_empty());
         HostBackends {
-            services: self.backends.values().flat_map(|one| &one.services).cloned().collect_btree(),
-            allows_unready: self.backends.values().any(|one| one.allows_unready),
+            allows_unready: deciding.any(|rule| rule.allows_unready),
+            services,
             is_idle_canary: self.backends.values().any(|one| one.is_idle_canary),
             is_challenge: false,
         }

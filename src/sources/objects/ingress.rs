@@ -81,7 +81,7 @@ impl Backend {
         if let Some(action) = name.as_deref().filter(|_| may_be_action).and_then(|name| actions.get(name)) {
             return action.clone();
         }
-        // A `resource` backend, such as a storage bucket, has no endpoints and always counts as ready.
+        // A `resource` backend, such as a storage bucket, has no endpoints to count.
         Some(HostBackends {
             allows_unready: name.is_none(),
             services: name.into_iter().collect_btree(),
@@ -125,6 +125,10 @@ pub(super) fn backends(
         for (host, _) in has_catch_all.iter().filter(|(_, has_catch_all)| !**has_catch_all) {
             add(host, &default);
         }
+    }
+    // The backends that can be counted decide, if there are any.
+    for backends in hosts.values_mut() {
+        backends.allows_unready &= backends.services.is_empty();
     }
     for host in challenged {
         hosts.entry(host).or_insert_with(|| HostBackends { is_challenge: true, ..HostBackends::default() });

@@ -151,7 +151,10 @@ fn sum_backends(export: &mut Export, behind: &[&Export]) {
             None => totals.extend(one.endpoints),
         }
     }
-    export.allows_unready = behind.iter().any(|one| one.allows_unready || one.endpoints.is_none());
+    // The backends that can be counted decide, if there are any.
+    let counted: Vec<_> = behind.iter().filter(|export| export.endpoints.is_some()).collect();
+    export.allows_unready =
+        counted.is_empty() && !behind.is_empty() || counted.iter().any(|export| export.allows_unready);
     let sum: EndpointCount = services.into_values().chain(totals).sum();
     export.endpoints = (sum.ready > 0 || !export.allows_unready).then_some(sum);
     let mut serving = behind.iter().filter(|export| is_serving(export)).peekable();

@@ -68,7 +68,7 @@ fn all_clusters_stay_if_none_is_ready_unless_the_policy_denies() {
 #[case::unread(&["other"], "does not match memberSelector")]
 #[case::unread_beside_a_dead_one(&["web", "other"], "does not match memberSelector")]
 #[case::external_name(&["web", "external"], "has no EndpointSlice")]
-#[case::bucket_or_annotation(&["web", UNCOUNTED_BACKEND], "allow-without-endpoints is set")]
+#[case::annotation(&["web", UNCOUNTED_BACKEND], "allow-without-endpoints is set")]
 fn a_backend_without_known_endpoints_counts_as_ready(#[case] services: &[&str], #[case] reason: &str) {
     let mut federation = with_hosts(&[WWW]);
     let external = member_object("a", ResourceKind::Service, "external", Resource::LoadBalancer(items(&[])));

@@ -228,6 +228,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
     let backends = rules.iter().flat_map(|rule| rule.backend_refs.iter().flatten());
     let RouteBackends { services, has_others } =
         backends.map(|one| (one.is_service().then(|| one.target(input)), one.weight != Some(0))).collect();
+    let has_only_others = has_others && services.is_none();
     let fact = Route {
         rules: RouteRules {
             hostnames: spec.hostnames.iter().flatten().map(|host| normal_host(host)).collect(),
@@ -239,7 +240,7 @@ fn route(input: &mut Input<'_>) -> Parsed {
     };
     let unsupported = references().enumerate().filter_map(|(index, one)| Some((index, one.unsupported_kind(input)?)));
     let details = GatewayDetails {
-        allows_unready: allows_unready || has_others,
+        allows_unready: allows_unready || has_only_others,
         is_challenge: rules.is_empty() && !challenges.is_empty(),
         unsupported_parents: unsupported.collect(),
         uses_default_gateways: !matches!(spec.use_default_gateways.as_deref(), None | Some("" | "None")),

@@ -57,7 +57,7 @@ pub(super) fn parse<'a>(
         let backends = backends(value).unwrap_or_else(|error| {
             let field = format!("metadata.annotations[{PREFIX}{}]", shorten(name));
             let cause = format!("{} {}", error.field, error.message);
-            let message = format!("is not a valid action ({}), so it always counts as ready", cause.trim_start());
+            let message = format!("is not a valid action ({}), so its backends are not counted", cause.trim_start());
             let help = "write a string of JSON with `type`; a forward action lists `forwardConfig.targetGroups`";
             warnings.push(FieldError::new(Reason::InvalidAnnotation, field, message).help(help));
             // After an invalid action the load balancer keeps its previous rules, so assume that it still serves.

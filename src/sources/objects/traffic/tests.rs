@@ -363,7 +363,7 @@ fn ingress_backends_are_parsed(#[case] version: &str, #[case] default: &str, #[c
          spec: {{{default}: {rest}, rules: [{{host: A.example, http: {{paths: [{{backend: {web}}}, \
          {{backend: {api}}}, {{backend: {web}}}, {{backend: {{resource: {{name: bucket}}}}}}]}}}}]}}\n"
     );
-    let of_rule = vec![mcdns_model::UNCOUNTED_BACKEND.into(), "api".into(), "web".into()];
+    let of_rule = vec!["api".into(), "web".into()];
     let hosts = [(String::new(), vec!["rest".into()]), ("a.example".to_owned(), of_rule)];
     assert_eq!(resources(&member(&text)), [Resource::IngressBackends(hosts.into())]);
     assert_eq!(finding_texts(&member(&format!("{text}---\n{text}"))).len(), 1, "a duplicate is reported once");

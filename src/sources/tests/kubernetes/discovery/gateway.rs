@@ -184,9 +184,10 @@ fn a_listener_set_has_the_addresses_of_its_gateway() {
 #[case::missing("{name: missing}", false)]
 #[case::other_namespace("{name: up, namespace: other}", false)]
 #[case::weight_zero("{name: up, weight: 0}", false)]
-#[case::external_name("{name: down}, {name: web}", true)]
+#[case::external_name("{name: web}", true)]
+#[case::with_external_name("{name: down}, {name: web}", false)]
 #[case::weight_elsewhere("{name: up, weight: 0}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport}", true)]
-#[case::with_other_kind("{name: down}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport}", true)]
+#[case::with_other_kind("{name: down}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport}", false)]
 #[case::other_kind_unused(
     "{name: down}, {name: a, group: multicluster.x-k8s.io, kind: ServiceImport, weight: 0}",
     false

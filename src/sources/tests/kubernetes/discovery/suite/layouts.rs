@@ -81,6 +81,12 @@ const INGRESS_BACKENDS: &[BackendCase] = &[
         ACTION,
         r#"alb.ingress.kubernetes.io/actions.split: '{"type": "forward", "forwardConfig": {"targetGroups": [
            {"serviceName": "web", "weight": 1}, {"targetGroupARN": "arn:aws:group", "weight": 1}]}}',"#,
+        "",
+    ),
+    (
+        ACTION,
+        r#"alb.ingress.kubernetes.io/actions.split: '{"type": "forward", "forwardConfig": {"targetGroups": [
+           {"serviceName": "web", "weight": 0}, {"targetGroupARN": "arn:aws:group", "weight": 1}]}}',"#,
         "a target group",
     ),
     ("{resource: {kind: Upstream, name: web}}", "", "a resource"),
