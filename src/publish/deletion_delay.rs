@@ -1,4 +1,4 @@
-//! Delays the deletion of a name that has lost its last address.
+//! Delays the deletion of a name that has lost its last address, or of a location that no other record set includes.
 //!
 //! Resolvers cache a denial for much longer than it takes to delete an object and create it again. The delay comes after
 //! the deletion guard, so holds and plans are unaffected. Its times are only in memory.

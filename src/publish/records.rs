@@ -6,6 +6,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, rdata_target};
 use mcdns_engine::FALLBACK_PREFIX;
 use mcdns_model::{
     collections::{CollectBTree as _, SortedSet},
+    discovery::SetClients,
     steering::{ClusterTarget, Target},
 };
 use mcdns_plan::{Change, Content, Group, RecordSet, type_family};
@@ -118,6 +119,26 @@ pub(crate) fn new_references(change: &Change) -> impl Iterator<Item = &RecordSet
 /// Whether a change deletes the name, or leaves it without an answer to address queries.
 pub(crate) fn is_removal(change: &Change) -> bool {
     change.after().is_none() || removes_last_address(change)
+}
+
+/// Whether a change removes sets whose clients no remaining set includes, and at most changes the types of the others. A
+/// change that does more may be a failover, which must not wait.
+pub(crate) fn only_removes_locations(change: &Change) -> bool {
+    let Some((before, after)) = change.before().map(|before| &before.group).zip(change.after()) else { return false };
+    let has_identifier =
+        |group: &Group, set: &RecordSet| group.sets().iter().any(|own| own.identifier == set.identifier);
+    let is_kept = |set: &RecordSet| {
+        let earlier = before.set(set.record_type, set.identifier.as_deref());
+        earlier.map_or_else(|| has_identifier(before, set), |earlier| earlier == set)
+    };
+    let is_covered = |removed: &RecordSet| {
+        let mut remaining = after.sets().iter().filter(|set| answers_address_queries(set));
+        remaining.any(|set| SetClients::of(&set.properties).includes(SetClients::of(&removed.properties)))
+    };
+    let mut removed = before.sets().iter().filter(|set| !has_identifier(after, set)).peekable();
+    removed.peek().is_some()
+        && removed.all(|set| answers_address_queries(set) && !is_covered(set))
+        && after.sets().iter().all(is_kept)
 }
 
 /// Whether a name answers address queries before a change, but not after it.

@@ -22,7 +22,7 @@ use crate::{
     PublishError, Scope, Step, WantedSource,
     desired::{Delegations, DesiredRecords, Draft, Inputs, handover_names, is_in_handover, subscribe_to_handovers},
     guard::Verdict,
-    records::{is_removal, removes_last_address},
+    records::{is_removal, only_removes_locations, removes_last_address},
 };
 
 type Drafted = Result<(Plan, DesiredRecords), PublishError>;
@@ -241,8 +241,9 @@ impl PublishedZone {
         };
         // A delegation replaces its names, so no client gets a denial.
         let is_delegated = |change: &Change| self.config.cuts.above(change.owner()).is_some();
+        let denies_clients = |change: &Change| removes_last_address(change) || only_removes_locations(change);
         let deletions =
-            plan.changes.iter().filter(|one| removes_last_address(one) && !has_waited(one) && !is_delegated(one));
+            plan.changes.iter().filter(|change| denies_clients(change) && !has_waited(change) && !is_delegated(change));
         let mut names: BTreeSet<_> = deletions.map(|change| change.owner().clone()).collect_btree();
         if !names.is_empty() {
             names = &names - &source.cordoned_names(names.clone());
