@@ -19,12 +19,13 @@ use mcdns_model::{
     collections::SortedSet,
     discovery::{RoutingKind, SetClients, weight_of_set},
     steering::ClusterTarget,
+    traffic::Outage,
 };
 use mcdns_plan::{RecordSet, RoutedSet, type_family};
 use mcdns_publish::{RoutedName, Translation, Unpublishable, address_rrsets};
 
 use crate::{
-    policy::has_only_pools,
+    policy::{has_only_pools, is_monitored},
     properties::Origin,
     translate::{Translator, host_name},
 };
@@ -47,12 +48,38 @@ impl Translator<'_> {
             return self.adjusted(name, &annotations.adjustments);
         }
         if is_named_target || has_only_pools(name) {
-            return self.with_sets(name, annotations, has_foreign_records);
+            let annotations = self.without_unsafe_standbys(name, annotations, has_foreign_records);
+            return self.with_sets(name, &annotations, has_foreign_records);
         }
         let mut translation = self.translate(name)?;
         let why = "the routing annotations have no effect, because the name also has addresses of another source";
         translation.ignored.push(why.to_owned());
         Ok(translation)
+    }
+
+    /// Removes each last standby that is down and that Route 53 would not check, or that cannot be published beside the
+    /// sets before it, such as a second `SECONDARY`.
+    fn without_unsafe_standbys(
+        &self,
+        name: &RoutedName,
+        annotations: &NameAnnotations,
+        has_foreign_records: bool,
+    ) -> NameAnnotations {
+        let mut kept = annotations.clone();
+        let standbys: Vec<_> = kept.sets.extract_if(.., |set| set.outage.is_some()).collect();
+        for standby in standbys {
+            let identifier = Some(standby.routing.set_identifier.clone());
+            let needs_check = standby.outage == Some(Outage::Down);
+            kept.sets.push(standby);
+            let is_safe = self.with_sets(name, &kept, has_foreign_records).is_ok_and(|translation| {
+                let mut own = translation.group.sets().iter().filter(|set| set.identifier == identifier);
+                own.any(|set| !needs_check || is_monitored(set))
+            });
+            if !is_safe {
+                kept.sets.pop();
+            }
+        }
+        kept
     }
 
     fn with_sets(
@@ -78,7 +105,7 @@ impl Translator<'_> {
         // Like external-dns, drop the properties that do not apply, such as `aws-evaluate-target-health` on a CNAME.
         let mut translated = self.routed(&entries, Origin::Annotations, &mut Vec::new())?;
         withhold_dead_ipv6(&mut translated, sets);
-        if annotations.withholds_ipv6 {
+        if annotations.withholds_ipv6 || sets.iter().any(|set| set.outage.is_some()) {
             withhold_standby_ipv6(&mut translated, sets);
         }
         self.translate_with(name, Some(translated))

@@ -220,7 +220,7 @@ impl Publisher for Route53 {
 
     fn translate(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Result<Translation, Unpublishable> {
         self.check_not_delegated(&name.wanted.apex)?;
-        self.with_translator(&name.wanted.apex, |translator| match name.routing_annotations() {
+        self.with_translator_of(name, |translator| match name.routing_annotations() {
             Some(annotations) => translator.annotated(name, annotations, existing.is_some_and(has_foreign_records)),
             None => translator.translate_with(name, translator.policy_sets(name, existing).sets),
         })
@@ -236,7 +236,7 @@ impl Publisher for Route53 {
 
     fn limitations(&self, name: &RoutedName, existing: Option<&CurrentName>) -> Vec<(String, Severity)> {
         let warning = |message| (message, Severity::Warning);
-        self.with_translator(&name.wanted.apex, |translator| {
+        self.with_translator_of(name, |translator| {
             if name.routing_annotations().is_some() {
                 return translator.missing_managed_checks(name).into_iter().map(warning).collect();
             }
@@ -427,15 +427,23 @@ impl Route53 {
         let (zone, checks) = (cache.get(apex).and_then(|cache| cache.zone.as_ref()), checks.get(apex));
         let unlisted_locations = cache.get(apex).map(|cache| &cache.unlisted_locations);
         let (limits, partition) = (self.limits, self.account.partition());
+        let Self { settings, registry, .. } = self;
         translate(Translator {
-            settings: &self.settings,
-            registry: &self.registry,
+            settings,
+            registry,
             limits,
             partition,
             zone,
             checks,
             unlisted_locations,
+            idle_targets: &BTreeSet::new(),
         })
+    }
+
+    /// Calls `translate` with the translator of one name.
+    fn with_translator_of<T>(&self, name: &RoutedName, translate: impl FnOnce(Translator<'_>) -> T) -> T {
+        let idle_targets = &name.idle_targets;
+        self.with_translator(&name.wanted.apex, |translator| translate(Translator { idle_targets, ..translator }))
     }
 
     /// The hosted zone for an apex, from a list that is not older than `age`; if the list lacks it, it is requested

@@ -22,7 +22,7 @@ use mcdns_model::{
     check::shorten,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::ClusterTarget,
-    traffic::{AddedField, Affinity, CheckPolicy},
+    traffic::{AddedField, Affinity, CheckPolicy, Outage},
 };
 use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
 use mcdns_publish::RoutedName;
@@ -179,14 +179,32 @@ impl Translator<'_> {
         match method {
             Method::Checks if may_fail_over && self.settings.managed_health_checks => {
                 let check = policy.check.as_deref()?;
-                Some(PublishedPools { pools: self.candidates(owner, policy, check).into(), check: Some(check) })
+                let mut pools = self.candidates(owner, policy, check);
+                // A standby that only fails its check is a candidate already.
+                let is_missing = |standby: &&RoutedPool| policy.candidates.iter().all(|pool| pool.name != standby.name);
+                let standbys = policy.healthy.iter().filter(|pool| pool.outage.is_some()).filter(is_missing);
+                pools.extend(standbys.cloned());
+                Some(PublishedPools { pools: pools.into(), check: Some(check) })
             }
             Method::LoadBalancers if may_fail_over => {
-                let last_rank = policy.healthy.iter().map(|pool| pool.rank).max()?;
-                let has_ranks = policy.healthy.iter().any(|pool| pool.rank != last_rank);
-                let reports_health = |pool: &RoutedPool| self.reports_health(owner, pool, pool.rank == last_rank);
-                let applies = has_ranks && policy.healthy.iter().all(reports_health);
-                applies.then(|| PublishedPools { pools: policy.healthy.as_slice().into(), check: None })
+                let mut pools = policy.healthy.clone();
+                pools.retain(|pool| match pool.outage {
+                    None => true,
+                    Some(Outage::Unreachable) => self.aliases(owner, pool).is_some(),
+                    Some(Outage::Down) => self.reports_health(owner, pool),
+                });
+                let last_rank = pools.iter().map(|pool| pool.rank).max()?;
+                let has_ranks = pools.iter().any(|pool| pool.rank != last_rank);
+                // The last rank has nothing to fail over to, so Route 53 need not know its health.
+                let is_usable = |pool: &RoutedPool| {
+                    if pool.rank == last_rank {
+                        self.aliases(owner, pool).is_some()
+                    } else {
+                        self.reports_health(owner, pool)
+                    }
+                };
+                let applies = has_ranks && pools.iter().all(is_usable);
+                applies.then(|| PublishedPools { pools: pools.into(), check: None })
             }
             Method::Checks | Method::LoadBalancers => None,
             Method::Mcdns => Some(PublishedPools { pools: policy.active.as_slice().into(), check: None }),
@@ -203,7 +221,7 @@ impl Translator<'_> {
     }
 
     /// The pools to publish with Route 53 health checks. Route 53 treats a new check as healthy, so a target that fails
-    /// mcdns's own probe is included only if its Route 53 check already exists.
+    /// mcdns's own probe is included only if its Route 53 check already exists, or if it is a last standby.
     fn candidates(&self, owner: &OwnerName, policy: &NamePolicy, check: &CheckPolicy) -> Vec<RoutedPool> {
         let mut pools = policy.candidates.clone();
         let Some(existing) = self.checks else { return pools };
@@ -237,9 +255,9 @@ impl Translator<'_> {
 
     /// Whether Route 53 can fail over from this pool without a health check created by mcdns. All targets must be
     /// aliases that evaluate target health. Their target health must also be meaningful, as that of a load balancer is,
-    /// except in the last rank, which has nothing to fail over to.
-    fn reports_health(&self, owner: &OwnerName, pool: &RoutedPool, is_last: bool) -> bool {
-        let is_exempt = is_last || self.settings.health_checks.contains_key(&*pool.name);
+    /// unless the settings give the pool a health check.
+    fn reports_health(&self, owner: &OwnerName, pool: &RoutedPool) -> bool {
+        let is_exempt = self.settings.health_checks.contains_key(&*pool.name);
         let evaluates = |set: &RecordSet| {
             set.properties.get(EVALUATE).is_some_and(|value| value == "true")
                 && (is_exempt || matches!(&set.content, Content::Alias(host) if has_target_health(host)))

@@ -67,8 +67,8 @@ pub(crate) struct Settings {
     /// How long to cache the list of hosted zones.
     #[serde(deserialize_with = "period")]
     pub zones_cache: Duration,
-    /// `EvaluateTargetHealth` of our aliases.
-    pub evaluate_target_health: bool,
+    /// `EvaluateTargetHealth` of our aliases, if it is written.
+    pub evaluate_target_health: Option<bool>,
     /// Overrides `evaluate_target_health` at and below these names.
     pub target_health: SortedMap<OwnerName, bool>,
     /// Publish a single host name as a CNAME instead of an alias.
@@ -149,7 +149,7 @@ impl Default for Settings {
             zone_ids: BTreeSet::new(),
             zone_tags: BTreeMap::new(),
             zones_cache: ZONES_CACHE,
-            evaluate_target_health: true,
+            evaluate_target_health: None,
             target_health: SortedMap::new(),
             prefer_cname: false,
             alias_zones: BTreeMap::new(),
@@ -194,10 +194,10 @@ impl Settings {
         self.ownership.to_registry(manager.clone()).map_err(|error| error.within("ownership"))
     }
 
-    /// `EvaluateTargetHealth` of the aliases at a name.
-    pub(crate) fn evaluates(&self, owner: &OwnerName) -> bool {
+    /// `EvaluateTargetHealth` of the aliases at a name, if a setting decides it.
+    pub(crate) fn evaluates(&self, owner: &OwnerName) -> Option<bool> {
         let closest = self.target_health.iter().rfind(|(name, _)| owner.is_at_or_below(name));
-        closest.map_or(self.evaluate_target_health, |(_, evaluates)| *evaluates)
+        closest.map(|(_, evaluates)| *evaluates).or(self.evaluate_target_health)
     }
 
     /// The token bucket quotas for API calls, with defaults filled in.
@@ -330,7 +330,7 @@ mod tests {
             (settings.batch_records, settings.batch_characters, settings.requests_per_second),
             (1000, 32_000, None)
         );
-        assert!(settings.evaluate_target_health && !settings.prefer_cname && !settings.managed_health_checks);
+        assert!(settings.evaluate_target_health.is_none() && !settings.prefer_cname && !settings.managed_health_checks);
         assert_eq!(settings.zone_type, ZoneType::Any);
     }
 

@@ -60,6 +60,8 @@ pub(crate) struct Translator<'a> {
     pub checks: Option<&'a Checks>,
     /// `None` until the zone has been read.
     pub unlisted_locations: Option<&'a UnlistedLocations>,
+    /// [`RoutedName::idle_targets`] of the name that is translated.
+    pub idle_targets: &'a BTreeSet<Target>,
 }
 
 impl Translator<'_> {
@@ -200,7 +202,8 @@ impl Translator<'_> {
 
     /// An alias of type A.
     pub(crate) fn alias(&self, owner: &OwnerName, host: &OwnerName, zone: &str) -> RecordSet {
-        let evaluate = self.settings.evaluates(owner) && !is_cloudfront(host);
+        let may_idle = self.idle_targets.iter().any(|target| host_name(target).as_ref() == Some(host));
+        let evaluate = self.settings.evaluates(owner).unwrap_or(!may_idle) && !is_cloudfront(host);
         let properties = [(TARGET_ZONE, zone.to_owned()), (EVALUATE, evaluate.to_string())];
         RecordSet {
             record_type: RecordType::A,

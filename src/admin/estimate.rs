@@ -70,14 +70,7 @@ pub(crate) fn simulate(
     for ((destination, apex), before) in zones.into_iter().zip(before) {
         let publisher = &*destination.publisher;
         let after = wanted_names(simulator.engine(), views, destination, apex);
-        let view = views.engine(simulator.engine(), publisher.name());
-        let translate = |name: &RoutedName| {
-            let mut group = publisher.translate(name, None).ok()?.group;
-            if view?.allows_no_endpoints(&name.wanted.owner) {
-                group.ignore_target_health(apex);
-            }
-            Some(group)
-        };
+        let translate = |name: &RoutedName| Some(publisher.translate(name, None).ok()?.group);
         let mut current = Vec::new();
         let mut desired = BTreeMap::new();
         let mut automatic = BTreeSet::new();

@@ -130,14 +130,6 @@ impl Group {
         Self { owner: self.owner.clone(), sets: self.sets.iter().filter(|set| keep(set)).cloned().collect() }
     }
 
-    /// Turns off Route 53's `EvaluateTargetHealth` for aliases to load balancers. Aliases to names below `apex` keep
-    /// it, so that they still follow the health checks of the sets that they point to.
-    pub fn ignore_target_health(&mut self, apex: &OwnerName) {
-        for set in self.sets.iter_mut().filter(|set| matches!(&set.content, Content::Alias(to) if !to.is_below(apex))) {
-            set.properties.entry(EVALUATE_TARGET_HEALTH.to_owned()).and_modify(|value| *value = false.to_string());
-        }
-    }
-
     /// True if the name has A, AAAA or alias records.
     pub fn has_address(&self) -> bool {
         self.sets.iter().any(|set| {

@@ -49,7 +49,7 @@ pub(crate) enum Notice {
     Invalid(String),
     /// The name keeps records that differ from its annotations.
     Frozen(Obstacle),
-    /// The name has weighted sets of mcdns's own answer instead of those of its annotations.
+    /// The name has fallback sets instead of those of its annotations.
     Fallback(Obstacle),
     /// The name is published without something that has no effect at the provider.
     Ignored(String),
@@ -286,7 +286,7 @@ impl Notice {
             Self::Fallback(obstacle) => (
                 Reason::FallbackSets,
                 obstacle.severity(),
-                format!("{name} follows mcdns's own answer, so locations and regions no longer apply: {obstacle}"),
+                format!("{name} has fallback sets, which keep only weights and locations: {obstacle}"),
                 obstacle.help(),
             ),
             Self::Ignored(why) => (

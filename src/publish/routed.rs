@@ -11,7 +11,7 @@ use mcdns_model::{
     Routing,
     check::shorten,
     collections::{CollectBTree as _, StableSort as _},
-    steering::ClusterTarget,
+    steering::{ClusterTarget, Target},
     traffic::AddedField,
 };
 use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, WantedName, type_family};
@@ -29,6 +29,9 @@ pub struct RoutedName {
     pub policy: Option<Arc<NamePolicy>>,
     /// The provider annotations of external-dns. Only an [`AnnotationRouter`](crate::AnnotationRouter) gets them.
     pub annotations: Option<Arc<NameAnnotations>>,
+    /// The load balancers of objects that may scale to zero. A provider that evaluated their target health would never
+    /// send the request that wakes them.
+    pub idle_targets: BTreeSet<Target>,
     /// Whether a split-horizon view has selected the addresses.
     pub is_from_view: bool,
 }
@@ -44,7 +47,14 @@ pub struct Translation {
 
 impl From<WantedName> for RoutedName {
     fn from(wanted: WantedName) -> Self {
-        Self { wanted, routed: Vec::new(), policy: None, annotations: None, is_from_view: false }
+        Self {
+            wanted,
+            routed: Vec::new(),
+            policy: None,
+            annotations: None,
+            idle_targets: BTreeSet::new(),
+            is_from_view: false,
+        }
     }
 }
 
@@ -158,6 +168,7 @@ impl RoutedName {
             routed: self.routed.clone(),
             policy: self.policy.clone(),
             annotations: self.annotations.clone(),
+            idle_targets: self.idle_targets.clone(),
             is_from_view: self.is_from_view,
         })
     }

@@ -81,12 +81,6 @@ pub trait WantedSource: Send + Sync + 'static {
         BTreeSet::new()
     }
 
-    /// The names among `owners` whose workloads stay in DNS even without endpoints, such as those that scale to zero.
-    fn allowing_no_endpoints(&self, owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        let _ = owners;
-        BTreeSet::new()
-    }
-
     /// The namespace of each of `owners` that belongs to one. Namespaces take turns in the queue.
     fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {
         let _ = owners;

@@ -80,7 +80,9 @@ impl NamesToPublish<'_> {
             }
             let policy = policies.remove(&wanted.owner).map(Arc::new);
             let annotations = if wanted.record.is_some() { self.0.annotations_at(&wanted.owner) } else { None };
-            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new), is_from_view }
+            let idle_targets =
+                if wanted.record.is_some() { self.0.targets_that_may_idle(&wanted.owner) } else { BTreeSet::new() };
+            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new), idle_targets, is_from_view }
         };
         names.into_iter().map(with_routing).collect()
     }
@@ -196,14 +198,6 @@ impl<S: ViewSource> WantedSource for S {
     fn withdrawn_names(&self, owners: &BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
         let owners = owners.clone();
         self.select(move |NamesToPublish(view, _, omitted)| omitted.withdrawn_names(view, &owners)).unwrap_or_default()
-    }
-
-    fn allowing_no_endpoints(&self, mut owners: BTreeSet<OwnerName>) -> BTreeSet<OwnerName> {
-        let read = |NamesToPublish(view, ..): NamesToPublish<'_>| {
-            owners.retain(|name| view.allows_no_endpoints(name));
-            owners
-        };
-        self.select(read).unwrap_or_default()
     }
 
     fn namespaces(&self, owners: Vec<OwnerName>) -> BTreeMap<OwnerName, Arc<str>> {

@@ -145,8 +145,8 @@ fn a_frozen_name_is_an_error_of_its_team_and_still_fails_over() {
     ask(&program, "status").expect_code(1);
 
     stage.set_ready("ohio-1", "blue", false);
-    until_equal("the name fails over", &vec!["mcdns-fallback/tokyo-1".to_owned()], || stage.identifiers());
-    until_prints(&program, "findings -n blog", "locations and regions no longer apply");
+    until_equal("the name fails over", &vec!["mcdns-fallback/*".to_owned()], || stage.identifiers());
+    until_prints(&program, "findings -n blog", "keep only weights and locations");
 }
 
 #[test]

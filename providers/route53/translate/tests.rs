@@ -68,6 +68,7 @@ fn group(
         zone: None,
         checks: None,
         unlisted_locations: None,
+        idle_targets: &BTreeSet::new(),
     };
     Ok(translator.translate(&wanted.clone().into())?.group)
 }

@@ -249,11 +249,12 @@ impl<'a> Workload<'a> {
         discovered.into_iter().flat_map(Discovered::exports)
     }
 
-    /// Whether, in some cluster, the workload's endpoints are counted but need not be ready.
-    pub(crate) fn allows_no_endpoints(self) -> bool {
+    /// Returns the clusters in which the workload's endpoints are counted, but need not be ready.
+    pub(crate) fn clusters_that_may_idle(self) -> SortedSet<ClusterName> {
         let stored = self.contributing_exports().map(|one| one.export.borrowed());
         let derived = self.clusters().into_iter().filter_map(|cluster| self.objects()?.export(*self.model, cluster));
-        stored.chain(derived).any(|export| export.allows_unready && export.endpoints.is_some())
+        let idle = stored.chain(derived).filter(|export| export.allows_unready && export.endpoints.is_some());
+        idle.map(|export| export.cluster).collect()
     }
 
     /// Returns the Services whose endpoints count for an IngressDNSRecord.

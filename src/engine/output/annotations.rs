@@ -12,11 +12,11 @@ use mcdns_model::{
     traffic::{PoolSet, SetPlace},
 };
 
-use super::ServedView;
+use super::{
+    ServedView,
+    fallback::{AnnotatedSet, hosted_zone_of, located_fallback, weighted_fallback},
+};
 use crate::{adapters::Workload, layer::NoCname, store::Lookup, wire::alias_rrset};
-
-/// The start of the identifiers of the sets in [`NameAnnotations::fallback`].
-pub const FALLBACK_PREFIX: &str = "mcdns-fallback/";
 
 /// The provider annotations that apply at a host name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub struct NameAnnotations {
     pub is_steered: bool,
     /// Whether the preferred objects serve without IPv6, so that their standbys must not get its clients.
     pub withholds_ipv6: bool,
-    /// mcdns's own answer as weighted sets, to publish while the annotations cannot be.
+    /// The sets to publish while the annotations cannot be. They have only weights or locations.
     pub fallback: Vec<AnnotatedSet>,
     /// The targets of all objects that can serve, and those in mcdns's own answer.
     pub usable: Vec<ClusterTarget>,
@@ -39,17 +39,6 @@ pub struct NameAnnotations {
     pub located: Vec<Routing>,
     /// Set if an object differs in its kind of routing. It has the targets of those that can serve.
     pub differing: Option<Vec<ClusterTarget>>,
-}
-
-/// The record set of one object in one cluster.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AnnotatedSet {
-    /// The identifier and the properties, not yet validated.
-    pub routing: Routing,
-    /// Never empty. Each has addresses, except a host name that a person wrote.
-    pub targets: Vec<ClusterTarget>,
-    /// False if it is published although it is down.
-    pub is_healthy: bool,
 }
 
 impl ServedView<'_> {
@@ -76,21 +65,38 @@ impl ServedView<'_> {
                 routing: set.routing,
                 targets: set.targets,
                 is_healthy: set.is_healthy,
+                outage: None,
             });
         }
         if annotations.sets.is_empty() {
             let unrouted = routings().filter(|(_, routing)| routing.set_identifier.is_empty());
             annotations.adjustments = unrouted.map(|(cluster, routing)| (cluster.clone(), routing)).collect();
         }
+        let offers = computed.traffic.offers();
+        let located_fallback = located_fallback(&annotations.sets, &offers);
         let mut counts = SortedMap::<&ClusterName, usize>::new();
-        for offer in computed.traffic.offers() {
+        for (index, offer) in offers.into_iter().enumerate() {
             let cluster = &offer.pool.name;
             let count = counts.entry(cluster).or_default();
             *count += 1;
+            let written = routing_of(workload, cluster, offer.pool.set.as_ref());
+            let routing = weighted_fallback(cluster, *count, offer.weight, written.as_ref());
             if !offer.answer.is_empty() {
-                let written = routing_of(workload, cluster, offer.pool.set.as_ref());
-                let routing = fallback_routing(cluster, *count, offer.weight, written.as_ref());
-                annotations.fallback.push(AnnotatedSet { routing, targets: offer.answer, is_healthy: true });
+                annotations.fallback.push(AnnotatedSet {
+                    routing,
+                    targets: offer.answer,
+                    is_healthy: true,
+                    outage: None,
+                });
+            } else if let Some((set, outage)) = computed.traffic.last_standby(index) {
+                let standby = AnnotatedSet {
+                    routing: set.routing,
+                    targets: set.targets,
+                    is_healthy: false,
+                    outage: Some(outage),
+                };
+                annotations.fallback.push(AnnotatedSet { routing, ..standby.clone() });
+                annotations.sets.push(standby);
             }
             let set = offer.pool.set.as_ref().filter(|set| matches!(set.place(), Some(SetPlace::Location(_))));
             annotations.located.extend(set.and_then(|set| set.routing.clone()));
@@ -98,6 +104,9 @@ impl ServedView<'_> {
                 annotations.differing.get_or_insert_default().extend_from_slice(&offer.targets);
             }
             annotations.usable.extend(offer.targets);
+        }
+        if let Some(located) = located_fallback {
+            annotations.fallback = located;
         }
         let applies = !workload.record_sets().is_empty() || !annotations.adjustments.is_empty();
         applies.then_some(annotations)
@@ -145,24 +154,6 @@ impl ServedView<'_> {
 fn routing_of(workload: Workload<'_>, cluster: &ClusterName, set: Option<&Arc<PoolSet>>) -> Option<Routing> {
     let Lookup::Found(export) = workload.export_of(cluster, set) else { return None };
     Some(&export.annotated.get()?.routing).filter(|routing| !routing.is_empty()).cloned()
-}
-
-/// Returns only the choice of a hosted zone; `None` if there is none.
-fn hosted_zone_of(routing: &Routing) -> Option<Routing> {
-    let (name, id) = routing.properties.get_key_value(HOSTED_ZONE_PROPERTY)?;
-    Some(Routing { set_identifier: String::new(), properties: [(name.clone(), id.clone())].into() })
-}
-
-/// Returns the routing of a pool's fallback set. `number` counts the pools of its cluster from 1. Route 53 may refuse any
-/// `written` property, so the set keeps only its hosted zone.
-fn fallback_routing(cluster: &ClusterName, number: usize, weight: u32, written: Option<&Routing>) -> Routing {
-    let mut routing = written.and_then(hosted_zone_of).unwrap_or_default();
-    routing.set_identifier = match number {
-        1 => format!("{FALLBACK_PREFIX}{cluster}"),
-        _ => format!("{FALLBACK_PREFIX}{cluster}/{number}"),
-    };
-    routing.properties.insert(Routing::WEIGHT.to_owned(), weight.min(u8::MAX.into()).to_string());
-    routing
 }
 
 /// Returns the targets that controllers have written to the statuses of a workload's objects.

@@ -3,6 +3,7 @@
 
 mod annotations;
 mod endpoints;
+mod fallback;
 mod names;
 mod partial;
 mod routing;
@@ -14,8 +15,9 @@ use mcdns_dns::OwnerName;
 use mcdns_plan::RoutedSet;
 
 pub use self::{
-    annotations::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations},
+    annotations::NameAnnotations,
     endpoints::EndpointRrset,
+    fallback::{AnnotatedSet, FALLBACK_PREFIX},
     names::ChangedNames,
     routing::{DrainedNames, NamePolicy, RoutedPool, RoutedRule},
 };

@@ -18,15 +18,15 @@ use mcdns_model::{
     ObjectKey, RecordId,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
     endpoint::DEFAULT_TTL,
-    steering::ClusterTarget,
+    steering::{ClusterTarget, Target},
     view::{View, is_private},
 };
 use mcdns_plan::{WantedName, level};
 
 use super::ServedView;
 use crate::{
-    adapters::Workload,
     layer::{RecordState, UnresolvedNames, Winner},
+    store::Lookup,
     update::Update,
     wire::alias_rrset,
 };
@@ -115,11 +115,22 @@ impl ServedView<'_> {
         (is_level && !layer.is_reserved(name)).then_some(apex)
     }
 
-    /// Whether the workload at a name has backends, and is to be answered even while they have no endpoints.
-    pub fn allows_no_endpoints(&self, name: &OwnerName) -> bool {
-        self.owner_of(name)
-            .and_then(|record| self.layer.model().workload(&record))
-            .is_some_and(Workload::allows_no_endpoints)
+    /// Returns the load balancers at a name whose objects have backends, and ask to stay even without endpoints.
+    pub fn targets_that_may_idle(&self, name: &OwnerName) -> BTreeSet<Target> {
+        let mut targets = BTreeSet::new();
+        let Some(record) = self.owner_of(name) else { return targets };
+        let Some(workload) = self.layer.model().workload(&record) else { return targets };
+        let clusters = workload.clusters_that_may_idle();
+        if clusters.is_empty() {
+            return targets;
+        }
+        let Some(computed) = self.layer.context().compute(&record, false) else { return targets };
+        for result in computed.traffic.clusters.iter().filter(|result| clusters.contains(result.name())) {
+            if matches!(result.export(workload), Lookup::Found(export) if export.allows_unready) {
+                targets.extend(result.load_balancer.targets.iter().cloned());
+            }
+        }
+        targets
     }
 
     /// The names that an update may have changed for publishers, by zone: names whose RRsets changed, the levels that

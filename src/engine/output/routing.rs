@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::Arc,
 };
 
@@ -15,8 +16,8 @@ use mcdns_model::{
     health::ClusterPhase,
     steering::{ClusterTarget, LoadBalancer, Target},
     traffic::{
-        AddedField, AddressVerdict, CheckPolicy, ClientRule, Decider, Decision, Drain, Family, HealthView, Policy,
-        ReadyEndpoints, Removal,
+        AddedField, AddressVerdict, CheckPolicy, ClientRule, Decider, Decision, Drain, Family, HealthView, Outage,
+        Policy, ReadyEndpoints, Removal, Weights,
     },
 };
 use mcdns_plan::WantedName;
@@ -41,7 +42,7 @@ pub struct NamePolicy {
     /// The pools whose addresses are in the plain records of [`WantedName`], for a provider that cannot route. All have
     /// rank 0.
     pub active: Vec<RoutedPool>,
-    /// The pools that pass mcdns's check, standbys included.
+    /// The pools that pass mcdns's check, standbys included. If no standby passes, those with an outage are listed too.
     pub healthy: Vec<RoutedPool>,
     /// The pools whether or not they pass, for a provider that runs the check itself.
     pub candidates: Vec<RoutedPool>,
@@ -92,6 +93,8 @@ pub struct RoutedPool {
     pub weight: u32,
     /// Its region, and those of the pools that were drained to it.
     pub regions: BTreeSet<Option<Box<str>>>,
+    /// Set for a last standby that cannot serve. If it is down, a provider keeps it only if it checks it.
+    pub outage: Option<Outage>,
 }
 
 /// The names that must be up to date at the publishers before a drain continues.
@@ -144,9 +147,41 @@ impl AudienceResult {
         }
         let routed = merge_addresses(entries).into_iter().map(|((index, rank, weight, regions), addresses)| {
             let targets = self.pools[index].targets_with(&addresses).collect();
-            RoutedPool { name: self.pools[index].name.clone(), targets, rank, weight, regions }
+            RoutedPool { name: self.pools[index].name.clone(), targets, rank, weight, regions, outage: None }
         });
         routed.filter(|pool| !pool.targets.is_empty()).collect()
+    }
+
+    /// If all `healthy` pools have one rank, adds the pools of later ranks that only an outage keeps out.
+    fn add_last_standbys(&self, healthy: &mut Vec<RoutedPool>, decision: &Decision) {
+        let Some(active_rank) = healthy.first().map(|pool| pool.rank) else { return };
+        if healthy.iter().any(|pool| pool.rank != active_rank) {
+            return;
+        }
+        let answering: Vec<_> = decision.families.iter().filter(|family| family.has_answer()).collect();
+        let is_answered = |address: &IpAddr| answering.iter().any(|family| family.family.contains(*address));
+        for (pool, decided) in self.pools.iter().zip(&decision.pools) {
+            // A pool without endpoints would have a weight if it were healthy.
+            let is_weightless = pool.weight == 0 && self.policy.weights != Some(Weights::ReadyEndpoints);
+            let rank = 2 * decided.tier + usize::from(is_weightless);
+            if decided.outage.is_none() || rank <= active_rank {
+                continue;
+            }
+            let addresses = pool.each_address().filter(is_answered).collect_btree();
+            let targets: Vec<_> = pool.targets_with(&addresses).collect();
+            if !targets.is_empty() {
+                let regions = [pool.location.region.clone()].into();
+                let weight = pool.weight.max(1);
+                healthy.push(RoutedPool {
+                    name: pool.name.clone(),
+                    targets,
+                    rank,
+                    weight,
+                    regions,
+                    outage: decided.outage,
+                });
+            }
+        }
     }
 }
 
@@ -183,13 +218,17 @@ impl ServedView<'_> {
                 } else {
                     self.routed_rules(record, &evaluation, &unchecked_decision, coverage, ready)
                 };
+                let mut healthy = evaluation.general.routed_pools(published, coverage, ready, with_standbys);
+                if with_standbys && !is_level {
+                    evaluation.general.add_last_standbys(&mut healthy, published);
+                }
                 let policy = NamePolicy {
                     source: source.clone(),
                     spec: spec.clone(),
                     check: evaluation.check.clone(),
                     is_level,
                     active: evaluation.general.routed_pools(published, coverage, ready, false),
-                    healthy: evaluation.general.routed_pools(published, coverage, ready, with_standbys),
+                    healthy,
                     candidates: evaluation.general.routed_pools(candidates, coverage, ready, with_standbys),
                     rules,
                 };
@@ -227,10 +266,12 @@ impl ServedView<'_> {
                 }
                 one.routed_pools(own, coverage, ready, with_standbys)
             };
+            let mut healthy = pools(&own.checked, checked, true);
+            one.add_last_standbys(&mut healthy, &own.checked);
             rules.push(RoutedRule {
                 rule: rule.clone(),
                 active: pools(&own.checked, checked, false),
-                healthy: pools(&own.checked, checked, true),
+                healthy,
                 candidates: pools(&own.unchecked, unchecked, true),
             });
         }

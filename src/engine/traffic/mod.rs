@@ -56,8 +56,8 @@ use mcdns_model::{
 };
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::answer_size::max_addresses;
 pub(crate) use self::{
+    answer_size::max_addresses,
     audience::AudienceResult,
     client_rules::{RuleFault, leaves},
     clusters::ClusterResult,
@@ -69,6 +69,7 @@ pub(crate) use self::{
     outcome::Outcome,
     pools::min_endpoints,
     probes::MEMBER_LANE,
+    record_sets::PoolOffer,
     remaining::remaining_addresses,
     track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };

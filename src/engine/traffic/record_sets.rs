@@ -9,7 +9,7 @@ use mcdns_model::{
     discovery::SetClients,
     health::ClusterPhase,
     steering::{ClusterTarget, Target},
-    traffic::{Decision, Exclusion, Pool, PoolDecision, PoolSet, SetOutcome, SetPlace},
+    traffic::{Decision, Exclusion, Outage, Pool, PoolDecision, PoolSet, SetOutcome, SetPlace},
 };
 
 use super::Evaluation;
@@ -79,6 +79,12 @@ impl Evaluation {
         sets.into_iter().filter_map(|(index, set)| self.published_set(index, set)).collect()
     }
 
+    /// Returns the set of a pool if it is a last standby.
+    pub(crate) fn last_standby(&self, index: usize) -> Option<(PublishedSet<'_>, Outage)> {
+        let SetOutcome::LastStandby(outage) = *self.published.sets.get(index)? else { return None };
+        Some((self.published_set(index, self.general.pools[index].set.as_deref()?)?, outage))
+    }
+
     fn published_set(&self, index: usize, set: &PoolSet) -> Option<PublishedSet<'_>> {
         let pool = &self.general.pools[index];
         let decided = &self.published.pools[index];
@@ -93,7 +99,7 @@ impl Evaluation {
         Some(PublishedSet { cluster: &pool.name, routing, written: self.written_targets(pool), targets, is_healthy })
     }
 
-    /// Returns what each pool could contribute to the name.
+    /// Returns what each pool could contribute to the name, in the order of the pools.
     pub(crate) fn offers(&self) -> Vec<PoolOffer<'_>> {
         let rank_of = |pool: &Pool| pool.set.as_ref().map(|set| set.rank);
         let in_use = self.published.sets.iter().position(|outcome| outcome.is_published());

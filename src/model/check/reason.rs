@@ -595,7 +595,7 @@ reasons! {
         OldestTarget = "oldest-target",
         /// An annotated name keeps its records at Route 53, because its annotations cannot be published.
         NameFrozen = "name-frozen",
-        /// An annotated name has weighted sets of mcdns's own answer, because its annotations cannot be published.
+        /// An annotated name has sets with only weights or locations, because its annotations cannot be published.
         FallbackSets = "fallback-sets",
         /// A name is published without a property or an annotation that has no effect at the provider.
         PropertyIgnored = "property-ignored",

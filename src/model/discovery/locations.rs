@@ -66,6 +66,18 @@ impl<'a> SetClients<'a> {
         }
     }
 
+    /// Returns the properties of a geolocation set for these clients. Networks have none.
+    pub fn geolocation(self) -> Vec<(String, String)> {
+        let properties = match self {
+            Self::All => vec![(COUNTRY, DEFAULT_LOCATION)],
+            Self::Continent(code) => vec![(CONTINENT, code)],
+            Self::Country(code) => vec![(COUNTRY, code)],
+            Self::Subdivision { country, code } => vec![(COUNTRY, country), (SUBDIVISION, code)],
+            Self::Networks(_) => Vec::new(),
+        };
+        properties.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    }
+
     /// Whether a set with these clients also answers those of `other`, once that set is gone.
     pub fn includes(self, other: Self) -> bool {
         match (self, other) {

@@ -77,7 +77,18 @@ pub struct PoolDecision {
     pub tier: usize,
     /// The indices of the drained pools whose weight and clients it has taken over.
     pub replaces: Vec<usize>,
+    /// Set if nothing but an outage keeps it out. A provider may then keep it as the last standby.
+    pub outage: Option<Outage>,
     class: Option<Class>,
+}
+
+/// Why a pool that nobody has taken out cannot serve.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outage {
+    /// This server cannot reach its cluster, and nothing says that it is down.
+    Unreachable,
+    /// It is down.
+    Down,
 }
 
 /// Why a pool is not in an answer.
@@ -143,6 +154,9 @@ impl<'a> Decider<'a> {
         }
         if !self.has_all_pools {
             remove_failing_pools(&mut families, view);
+        }
+        for family in &mut families {
+            family.note_outages(self.pools, drains);
         }
         let sets = assign_places(&mut families, self.pools, drains);
         withhold_ipv6_of_standbys(&mut families, self.pools);
@@ -440,6 +454,22 @@ impl FamilyDecision {
         }
     }
 
+    /// Sets [`PoolDecision::outage`]. The addresses of an expired pool may belong to someone else, so it gets none.
+    fn note_outages(&mut self, pools: &[Pool], drains: &[&Drain]) {
+        for (decided, pool) in self.pools.iter_mut().zip(pools) {
+            let Some(decided) = decided.as_mut().filter(|decided| !decided.is_live() && !decided.is_healthy()) else {
+                continue;
+            };
+            if pool.is_expired || drains.iter().any(|drain| drain.cluster == pool.name) {
+                continue;
+            }
+            decided.outage = decided.class.map(|class| match class {
+                Class::Unreadable if !pool.backends.are_down() => Outage::Unreachable,
+                _ => Outage::Down,
+            });
+        }
+    }
+
     fn live_among(&self, indices: &[usize]) -> Vec<usize> {
         indices.iter().copied().filter(|index| self.pool(*index).is_some_and(PoolDecision::is_live)).collect()
     }
@@ -551,7 +581,7 @@ impl PoolDecision {
             view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
         };
         let addresses = pool.each_address().filter(|one| family.contains(*one) && may_serve(*one)).collect_btree();
-        Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), class })
+        Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), outage: None, class })
     }
 
     /// Whether no step has removed the pool.

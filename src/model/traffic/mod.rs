@@ -47,7 +47,7 @@ pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeFlags, ProbeLimits, Pro
 pub use check_url::{CHECK_ANNOTATION, CheckUrl};
 pub use class::{Backends, BestCluster};
 pub use client_rules::{ClientMatch, ClientRule, ClientRules, NameAnswers, RuleAnswer, RuleAnswers, WhenDown};
-pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, PoolDecision, Removal};
+pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, Outage, PoolDecision, Removal};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;

@@ -6,11 +6,12 @@
 //! | Its cluster is cordoned, or another kind of routing is in use | leaves |
 //! | Another set has its role, region or location | leaves; the healthier set has the place, and then the older |
 //! | It is healthy, also with the weight 0 | stays |
-//! | It is down or drained | leaves if a set in a better state includes its clients, and is *stranded* otherwise |
+//! | It is a standby that is down, and no other standby is published | is offered as the last standby |
+//! | It is otherwise down or drained | leaves if a set in a better state includes its clients, and is *stranded* otherwise |
 //!
 //! mcdns's own answers do not depend on regions and locations, so only a role removes a pool from them.
 
-use super::{Decision, Drain, Exclusion, FamilyDecision, Pool, PoolDecision, PoolSet, Removal, SetPlace};
+use super::{Decision, Drain, Exclusion, FamilyDecision, Outage, Pool, PoolDecision, PoolSet, Removal, SetPlace};
 use crate::{collections::StableSort as _, discovery::SetClients, health::ClusterPhase};
 
 /// What happens to a record set at Route 53.
@@ -27,6 +28,8 @@ pub enum SetOutcome {
     },
     /// It is healthy, but the pool with this index has its role, region or location.
     Superseded(usize),
+    /// It cannot serve, but is the last standby. Route 53 keeps it if it can do so safely.
+    LastStandby(Outage),
     /// It is not published.
     Left,
 }
@@ -49,10 +52,11 @@ struct Candidate<'a> {
     set: &'a PoolSet,
     place: Option<SetPlace<'a>>,
     standing: Standing,
+    outage: Option<Outage>,
 }
 
 impl SetOutcome {
-    /// Whether Route 53 has the set.
+    /// Whether Route 53 has the set to answer with.
     pub fn is_published(self) -> bool {
         matches!(self, Self::Serving | Self::LastResort | Self::Stranded { .. })
     }
@@ -109,6 +113,13 @@ pub(super) fn assign_places(families: &mut [FamilyDecision], pools: &[Pool], dra
         }
         outcomes[candidate.index] = outcome;
     }
+    if !published.iter().any(|candidate| candidate.is_standby()) {
+        for candidate in candidates.iter().filter(|candidate| candidate.is_standby()) {
+            if let Some(outage) = candidate.outage {
+                outcomes[candidate.index] = SetOutcome::LastStandby(outage);
+            }
+        }
+    }
     outcomes
 }
 
@@ -134,7 +145,13 @@ impl<'a> Candidate<'a> {
         } else {
             families.iter().filter_map(|family| family.pool(index)).map(Standing::of).min()?
         };
-        Some(Self { index, set, place: set.place(), standing })
+        let outage = families.iter().find_map(|family| family.pool(index)?.outage);
+        Some(Self { index, set, place: set.place(), standing, outage })
+    }
+
+    /// Whether it has the weight 0 or the role `SECONDARY`.
+    fn is_standby(&self) -> bool {
+        self.set.weight == Some(0)
     }
 
     /// Whether this set is in a better state than another, and would get its clients.

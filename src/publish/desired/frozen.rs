@@ -6,35 +6,43 @@
 //! | the kinds of routing differ, and the deciding sets leave clients without an answer | frozen | fallback |
 //! | an object that differs in its kind of routing has records, and can serve | frozen | the annotations |
 //!
-//! A *frozen* name keeps its records. The *fallback* is weighted sets of mcdns's own answer. That answer has no object
-//! that differs, so in the last row nothing would be left to protect.
+//! A *frozen* name keeps its records, except that a published set follows a new load balancer of its object. The
+//! *fallback* is sets that the engine derives from its own answer. In the last row, that would protect nothing.
 //!
 //! These rules read only the desired and the published records.
 
-use std::net::IpAddr;
+use std::{collections::BTreeMap, net::IpAddr, slice};
 
-use mcdns_engine::{FALLBACK_PREFIX, NameAnnotations};
+use mcdns_engine::{AnnotatedSet, NameAnnotations};
 use mcdns_model::{
     Routing,
     collections::SortedSet,
     discovery::{SetClients, weight_of_set},
+    steering::ClusterTarget,
+    traffic::Outage,
 };
 use mcdns_plan::{CurrentName, Group, Ownership, RecordSet, WantedName};
 
 use crate::{
+    Publisher,
     notices::Obstacle,
-    records::{answers_address_queries, is_published, possible_rdata, published_rdata},
+    records::{answers_address_queries, is_fallback, is_published, possible_rdata, published_rdata},
 };
 
+const TARGET_ZONE: &str = "aws/target-hosted-zone";
+
 /// What a name has instead of the records of its annotations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Remedy {
     Freeze,
+    /// The published sets, with the targets that their objects have now.
+    Retarget(Vec<AnnotatedSet>),
     FallBack,
 }
 
 /// An annotated name, and what the provider has there.
 pub(super) struct AnnotatedName<'a> {
+    publisher: &'a dyn Publisher,
     wanted: &'a WantedName,
     annotations: &'a NameAnnotations,
     /// All published sets; none for a new name.
@@ -44,6 +52,7 @@ pub(super) struct AnnotatedName<'a> {
 impl<'a> AnnotatedName<'a> {
     /// Returns `None` if the name has addresses of another writer, or may have targets that are not known.
     pub(super) fn new(
+        publisher: &'a dyn Publisher,
         wanted: &'a WantedName,
         annotations: &'a NameAnnotations,
         existing: Option<&'a CurrentName>,
@@ -51,12 +60,18 @@ impl<'a> AnnotatedName<'a> {
         let with_addresses = existing.filter(|one| one.all_sets().any(|(set, _)| answers_address_queries(set)));
         let is_ours = with_addresses.is_none_or(|one| one.ownership == Ownership::Ours && one.former.is_none());
         let published = with_addresses.map(|one| one.group.sets()).unwrap_or_default();
-        (is_ours && wanted.unsettled.is_none()).then_some(Self { wanted, annotations, published })
+        (is_ours && wanted.unsettled.is_none()).then_some(Self { publisher, wanted, annotations, published })
     }
 
     /// Returns why the annotations are not published, and what is instead. `error` is the provider's objection to them.
     pub(super) fn remedy(&self, error: Option<Obstacle>) -> Option<(Obstacle, Remedy)> {
-        let remedy = || if self.needs_fallback() { Remedy::FallBack } else { Remedy::Freeze };
+        let remedy = || {
+            if self.needs_fallback() {
+                self.retargeted_sets().map_or(Remedy::FallBack, Remedy::Retarget)
+            } else {
+                Remedy::Freeze
+            }
+        };
         if self.annotations.fallback.is_empty() {
             return None;
         }
@@ -101,7 +116,7 @@ impl<'a> AnnotatedName<'a> {
         if self.annotations.differing.is_none() || self.healthy_sets().next().is_none() {
             return false;
         }
-        if self.annotations.sets.iter().any(|set| !set.is_healthy) {
+        if self.annotations.sets.iter().any(|set| !set.is_healthy && set.outage.is_none()) {
             return true;
         }
         let is_lost = |published: &RecordSet| {
@@ -123,29 +138,79 @@ impl<'a> AnnotatedName<'a> {
 
     /// Whether keeping the published records would deny or misdirect clients.
     fn needs_fallback(&self) -> bool {
-        let is_fallback = |set: &RecordSet| set.identifier.as_ref().is_some_and(|id| id.starts_with(FALLBACK_PREFIX));
-        self.address_sets().any(is_fallback) || self.has_lost_target() || self.lacks_answer() || self.lacks_location()
+        self.has_fallback()
+            || self.has_lost_target()
+            || self.lacks_answer(|target| is_published(target, self.published))
+            || self.lacks_location()
     }
 
-    /// Whether a published target is down, drained, cordoned or replaced.
+    /// Returns the published sets with the current targets of their objects, if that is all that their clients need.
+    fn retargeted_sets(&self) -> Option<Vec<AnnotatedSet>> {
+        let mut sets: Vec<AnnotatedSet> = Vec::new();
+        for published in self.address_sets() {
+            let identifier = published.identifier.as_ref()?;
+            if sets.iter().any(|set| set.routing.set_identifier == *identifier) {
+                continue;
+            }
+            let current = self.annotations.sets.iter().find(|set| set.routing.set_identifier == *identifier)?;
+            if !current.is_healthy && !(current.outage.is_some() && is_standby(&published.properties)) {
+                return None;
+            }
+            let mut routing = Routing { set_identifier: identifier.clone(), properties: published.properties.clone() };
+            // The new load balancer may be in another hosted zone.
+            routing.properties.remove(TARGET_ZONE);
+            sets.push(AnnotatedSet { routing, ..current.clone() });
+        }
+        let has_target = |target: &ClusterTarget| {
+            sets.iter()
+                .filter(|set| set.is_healthy)
+                .flat_map(|set| &set.targets)
+                .any(|own| own.cluster == target.cluster)
+        };
+        let is_enough = !sets.is_empty() && !self.lacks_answer(has_target) && !self.lacks_location();
+        is_enough.then_some(sets)
+    }
+
+    fn has_fallback(&self) -> bool {
+        self.address_sets().any(is_fallback)
+    }
+
+    /// Whether a published target is down, drained, cordoned or replaced. A last standby may be down.
     fn has_lost_target(&self) -> bool {
         let usable: SortedSet<Vec<u8>> = self.annotations.usable.iter().flat_map(possible_rdata).collect();
-        published_rdata(self.published).iter().any(|target| !usable.contains(*target))
+        let mut sets = self.address_sets().filter(|set| !self.is_last_standby(set));
+        sets.any(|set| published_rdata(slice::from_ref(set)).iter().any(|target| !usable.contains(*target)))
     }
 
-    /// Whether none of the targets that get mcdns's own traffic is published, as when a primary returns. A pool may get
-    /// only the IPv6 traffic, so IPv4 decides.
-    fn lacks_answer(&self) -> bool {
+    /// Whether a published set is a standby that may stay during its outage.
+    fn is_last_standby(&self, published: &RecordSet) -> bool {
+        let may_stay = |set: &&AnnotatedSet| match set.outage {
+            None => false,
+            Some(Outage::Unreachable) => true,
+            Some(Outage::Down) => self.publisher.monitors(published),
+        };
+        let mut targets = self.annotations.sets.iter().filter(may_stay).flat_map(|set| &set.targets);
+        is_standby(&published.properties) && targets.any(|target| is_published(target, slice::from_ref(published)))
+    }
+
+    /// Whether the targets that get mcdns's own traffic lack records, as when a primary returns. One of them is enough,
+    /// unless only standbys are published. A pool may get only the IPv6 traffic, so IPv4 decides.
+    fn lacks_answer(&self, has_records: impl Fn(&ClusterTarget) -> bool) -> bool {
         let mut answer = Vec::new();
-        for set in &self.annotations.fallback {
-            let is_standby = weight_of_set(&set.routing) == Ok(Some(0));
+        for set in self.annotations.fallback.iter().filter(|set| set.is_healthy) {
             for target in &set.targets {
                 let is_ipv6_only = !target.addresses.is_empty() && target.addresses.iter().all(IpAddr::is_ipv6);
-                answer.push(((is_ipv6_only, is_standby), target));
+                answer.push(((is_ipv6_only, is_standby(&set.routing.properties)), target));
             }
         }
-        let best = answer.iter().map(|(class, _)| *class).min();
-        !answer.iter().any(|(class, target)| Some(*class) == best && is_published(target, self.published))
+        let Some(best) = answer.iter().map(|(class, _)| *class).min() else { return true };
+        let mut active = answer.iter().filter(|(class, _)| *class == best).map(|(_, target)| *target);
+        let (_, are_standbys) = best;
+        if !are_standbys && self.address_sets().all(|set| is_standby(&set.properties)) {
+            !active.all(has_records)
+        } else {
+            !active.any(has_records)
+        }
     }
 
     /// Whether the clients of a declared location get no answer, although the annotations would give them one.
@@ -153,4 +218,9 @@ impl<'a> AnnotatedName<'a> {
         let mut declared = self.annotations.located.iter().map(|routing| SetClients::of(&routing.properties));
         declared.any(|clients| clients.check().is_ok() && self.would_serve(clients) && !self.answers(clients))
     }
+}
+
+/// Whether a set with these properties has the weight 0 or the role `SECONDARY`.
+fn is_standby(properties: &BTreeMap<String, String>) -> bool {
+    weight_of_set(&Routing { set_identifier: String::new(), properties: properties.clone() }) == Ok(Some(0))
 }

@@ -1,13 +1,8 @@
 //! Translates the desired names into the record sets of a provider, and notes what the provider cannot do as written.
 
-use std::collections::BTreeSet;
-
-use mcdns_dns::{OwnerName, RecordType};
+use mcdns_dns::RecordType;
 use mcdns_engine::NameAnnotations;
-use mcdns_model::{
-    ClusterName, Routing, check::Severity, collections::CollectBTree as _, discovery::HOSTED_ZONE_PROPERTY,
-    steering::Target,
-};
+use mcdns_model::{ClusterName, Routing, check::Severity, discovery::HOSTED_ZONE_PROPERTY};
 use mcdns_plan::{Desired, Group, Omission, SkipReason, WantedName, type_family};
 
 use super::{
@@ -27,9 +22,6 @@ struct Translator<'a> {
     inputs: Inputs<'a>,
     limits: ZoneLimits,
     oldest_targets: OldestTargets,
-    /// The names of workloads that may scale to zero. The provider must not evaluate the target health of their aliases:
-    /// an idle load balancer counts as unhealthy, and would never get the request that wakes the workload.
-    may_be_idle: BTreeSet<OwnerName>,
 }
 
 /// A name in a publisher's form.
@@ -43,16 +35,10 @@ struct Translated {
 
 /// Translates names into the publisher's form.
 pub(super) fn translate(inputs: Inputs<'_>, names: Vec<RoutedName>, desired: &mut DesiredRecords) {
-    let has_host_name =
-        |name: &RoutedName| name.wanted.targets.iter().any(|one| matches!(one.target, Target::HostName(_)));
-    let may_have_alias = |name: &&RoutedName| has_host_name(name) || name.annotations.is_some();
-    let aliases: BTreeSet<_> =
-        names.iter().filter(may_have_alias).map(|name| name.wanted.owner.clone()).collect_btree();
     let translator = Translator {
         inputs,
         limits: inputs.zone.publisher.limits(&inputs.zone.apex),
         oldest_targets: OldestTargets::fetch(inputs, &names),
-        may_be_idle: if aliases.is_empty() { aliases } else { inputs.source.allowing_no_endpoints(aliases) },
     };
     for name in names {
         translator.add(name, desired);
@@ -84,7 +70,7 @@ impl Translator<'_> {
         } else if let Some(notice) = self.limits.private_address_notice(&name) {
             desired.notice(&owner, notice);
         }
-        let has_weights_for_roles = self.adapt_health_evaluation(&name, &mut translated);
+        let has_weights_for_roles = self.replace_unchecked_roles(&mut translated);
 
         let remedy = self.freeze_or_fall_back(&name, &mut translated, desired);
         let invalid = invalid_reason(&translated.omissions);
@@ -172,19 +158,15 @@ impl Translator<'_> {
         Some(Notice::FewerAddresses(limit))
     }
 
-    /// Turns off the target health of a name that may be idle. Returns whether failover roles have become weights,
-    /// because the provider cannot check the primary.
-    fn adapt_health_evaluation(&self, name: &RoutedName, translated: &mut Translated) -> bool {
-        let zone = self.inputs.zone;
+    /// Returns whether failover roles have become weights, because the provider cannot check the primary.
+    fn replace_unchecked_roles(&self, translated: &mut Translated) -> bool {
         let Some(Translation { group, .. }) = &mut translated.translation else { return false };
-        if self.may_be_idle.contains(&name.wanted.owner) {
-            group.ignore_target_health(&zone.apex);
-        }
-        let weighted = zone.publisher.annotation_router().and_then(|router| router.failover_as_weights(group));
+        let router = self.inputs.zone.publisher.annotation_router();
+        let weighted = router.and_then(|router| router.failover_as_weights(group));
         weighted.map(|weighted| *group = weighted).is_some()
     }
 
-    /// If the annotations of a name cannot be published, keeps its addresses or replaces them with the fallback sets.
+    /// If the annotations of a name cannot be published, keeps its records or replaces them with other sets.
     /// Returns the notice that says so.
     fn freeze_or_fall_back(
         &self,
@@ -195,7 +177,7 @@ impl Translator<'_> {
         let owner = &name.wanted.owner;
         let existing = self.inputs.current.names.get(owner);
         let annotations = name.routing_annotations()?;
-        let annotated = AnnotatedName::new(&name.wanted, annotations, existing)?;
+        let annotated = AnnotatedName::new(&*self.inputs.zone.publisher, &name.wanted, annotations, existing)?;
         let requested = translated.translation.as_ref().map(|one| &one.group);
         let refusal = self.inputs.refused.get(owner).filter(|one| requested.is_some_and(|group| one.concerns(group)));
         let obstacle = invalid_reason(&translated.omissions).map(|why| Obstacle::Invalid(why.to_owned()));
@@ -219,9 +201,14 @@ impl Translator<'_> {
             }
             return Some(Notice::Frozen(obstacle));
         }
-        let fallback_sets = NameAnnotations { sets: annotations.fallback.clone(), ..NameAnnotations::default() };
-        let mut fallback = self.translate(&RoutedName { annotations: Some(fallback_sets.into()), ..name.clone() });
-        self.adapt_health_evaluation(name, &mut fallback);
+        let (sets, notice) = match remedy {
+            Remedy::Retarget(sets) => (sets, Notice::Frozen(obstacle)),
+            _ => (annotations.fallback.clone(), Notice::Fallback(obstacle)),
+        };
+        let withholds_ipv6 = annotations.withholds_ipv6;
+        let substitute = NameAnnotations { sets, withholds_ipv6, ..NameAnnotations::default() };
+        let mut fallback = self.translate(&RoutedName { annotations: Some(substitute.into()), ..name.clone() });
+        self.replace_unchecked_roles(&mut fallback);
         let is_in_force = annotated.has_addresses_of(&fallback.translation.as_ref()?.group);
         // While the fallback is up to date, the refused change stays in the plan, so that it is tried again.
         if is_refused && is_in_force {
@@ -230,7 +217,7 @@ impl Translator<'_> {
             *translated = fallback;
         }
         translated.omissions.push(Omission { types: Vec::new(), why });
-        Some(Notice::Fallback(obstacle))
+        Some(notice)
     }
 
     fn record(&self, name: RoutedName, translated: Translated, desired: &mut DesiredRecords) {
