@@ -21,7 +21,7 @@ use crate::{
     Admin,
     answer::answer,
     error::{ApiError, Result},
-    objects,
+    failover, objects,
     paging::Limit,
     publishers::{self, Publication},
     views::{self, select_view},
@@ -248,22 +248,26 @@ pub(crate) async fn explain(
         Ok::<_, ApiError>(explained)
     });
     let mut explained = explained.await??;
-    add_publishers(admin, &mut explained);
+    add_publishers(admin, &mut explained).await?;
+    for other in &mut explained.other_views {
+        add_publishers(admin, other).await?;
+    }
     if let Some(service) = objects::suggested_service(&explained.explanation.name) {
         objects::explain(admin, service).await?.add_hints(&mut explained.explanation);
     }
     Ok(explained)
 }
 
-fn add_publishers(admin: &Admin, explained: &mut ExplainedName) {
+async fn add_publishers(admin: &Admin, explained: &mut ExplainedName) -> Result<()> {
     let has_records = explained.answers.iter().any(|answered| !answered.records.is_empty());
     if let Some(apex) =
         explained.explanation.zone.as_ref().filter(|apex| has_records || **apex == explained.explanation.name)
     {
         explained.publishers = publishers::of_name(admin, apex, &explained.explanation.name);
         explained.publishers.retain(|one| admin.publisher_views.of(&one.publisher) == explained.view.as_deref());
+        failover::describe(admin, apex, &explained.explanation.name, &mut explained.publishers).await?;
     }
-    explained.other_views.iter_mut().for_each(|other| add_publishers(admin, other));
+    Ok(())
 }
 
 /// Returns the changes of a name and, if it is a `dnsPrefix` name, those of the global name that it leads to.

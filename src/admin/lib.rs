@@ -24,6 +24,7 @@ mod error;
 mod estimate;
 pub mod events;
 pub mod explain;
+mod failover;
 pub mod families;
 mod findings;
 pub mod host_metrics;

@@ -4,6 +4,7 @@ mod selection;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -29,6 +30,7 @@ pub use self::selection::Selection;
 use crate::{
     Admin, ApiError,
     error::Result,
+    failover,
     publishers::{self, Publication},
     views,
 };
@@ -267,12 +269,14 @@ pub(crate) async fn explain(admin: &Admin, workload: WorkloadRef) -> Result<Expl
         )
     });
     let mut explained = known.await?.look_up(&workload, &admin.selection).await;
-    let snapshot = admin.runtime.store().load();
+    let snapshot = Arc::clone(&admin.runtime.store().load());
     for ObjectName { name, zone, view, publishers, .. } in &mut explained.names {
         let served = views::served(&snapshot, view.as_deref());
-        let zone = zone.iter().filter(|apex| served.zone(apex).and_then(|zone| zone.entry(name)).is_some());
-        publishers.extend(zone.flat_map(|apex| publishers::of_name(admin, apex, name)));
+        let zone = zone.as_ref().filter(|apex| served.zone(apex).and_then(|zone| zone.entry(name)).is_some());
+        let Some(apex) = zone else { continue };
+        publishers.extend(publishers::of_name(admin, apex, name));
         publishers.retain(|one| admin.publisher_views.of(&one.publisher) == view.as_deref());
+        failover::describe(admin, apex, name, publishers).await?;
     }
     Ok(explained)
 }

@@ -39,7 +39,11 @@ impl Stage {
 
     /// Writes a Service whose set identifier is its name. `routing` is the key and the value of one more annotation.
     fn put(&self, cluster: &str, name: &str, address: &str, routing: [&str; 2]) {
-        let annotations = [["hostname", "blog.example.com"], ["set-identifier", name], routing];
+        self.put_with(cluster, name, address, &[routing]);
+    }
+
+    fn put_with(&self, cluster: &str, name: &str, address: &str, more: &[[&str; 2]]) {
+        let annotations = [&[["hostname", "blog.example.com"], ["set-identifier", name]], more].concat();
         let annotations: Value =
             annotations.iter().map(|[key, value]| (format!("external-dns.kubernetes.io/{key}"), *value)).collect();
         let service = json!({
@@ -104,6 +108,20 @@ fn a_failed_set_has_a_share_an_outcome_and_a_history() {
     entries.push("blog/blue returned to ohio-1".to_owned());
     until_equal("the failback is recorded", &entries, || history(&program, "-n blog"));
     assert!(ask(&program, "history -n blog").stdout.contains("no endpoint is ready (record set ohio-1/blue)"));
+}
+
+#[test]
+fn explain_says_who_fails_a_name_over() {
+    const CHECK: &str = "11111111-2222-3333-4444-555555555555";
+    let stage = Stage::new();
+    stage.route53.add_health_check(CHECK);
+    stage.put("ohio-1", "blue", "52.0.0.1", ["aws-failover", "PRIMARY"]);
+    stage.put("tokyo-1", "green", "52.0.0.2", ["aws-failover", "SECONDARY"]);
+    let program = stage.start();
+    until_prints(&program, "explain blog.example.com", "only a running mcdns fails the name over");
+
+    stage.put_with("ohio-1", "blue", "52.0.0.1", &[["aws-failover", "PRIMARY"], ["aws-health-check-id", CHECK]]);
+    until_prints(&program, "explain blog.example.com", "Route 53 fails the name over by itself");
 }
 
 #[test]

@@ -1,0 +1,77 @@
+//! Says who fails a name over at Route 53: Route 53 itself, or only a running mcdns.
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_engine::Engine;
+use mcdns_model::{Routing, discovery::SetClients};
+use mcdns_plan::{Content, Group, RecordSet, active_targets};
+use mcdns_publish::{Destination, NamesToPublish, Publisher, PublisherViews};
+
+use crate::{Admin, error::Result, publishers::Publication};
+
+/// Adds that sentence to each publication of a workload's name that Route 53 has as mcdns wants it.
+pub(crate) async fn describe(
+    admin: &Admin,
+    apex: &OwnerName,
+    name: &OwnerName,
+    publications: &mut [Publication],
+) -> Result<()> {
+    for publication in publications.iter_mut().filter(|publication| publication.state == "Published") {
+        let mut routers = admin.destinations.iter().filter(|other| other.publisher.annotation_router().is_some());
+        let Some(destination) = routers.find(|other| other.publisher.name() == publication.publisher).cloned() else {
+            continue;
+        };
+        let views = admin.publisher_views.clone();
+        let apex = apex.clone();
+        let name = name.clone();
+        let is_automatic = admin.view(move |state| {
+            let group = records_of(state.engine(), &views, &destination, &apex, name)?;
+            Some(fails_over_by_itself(&*destination.publisher, &apex, &group))
+        });
+        let sentence = match is_automatic.await? {
+            Some(true) => "Route 53 fails the name over by itself",
+            Some(false) => "only a running mcdns fails the name over",
+            None => continue,
+        };
+        if !publication.message.is_empty() {
+            publication.message.push_str("; ");
+        }
+        publication.message.push_str(sentence);
+    }
+    Ok(())
+}
+
+/// Returns the record sets that a publisher has for the name of a workload.
+fn records_of(
+    engine: &Engine,
+    views: &PublisherViews,
+    destination: &Destination,
+    apex: &OwnerName,
+    name: OwnerName,
+) -> Option<Group> {
+    let publisher = &*destination.publisher;
+    let view = views.engine(engine, publisher.name())?;
+    let names = NamesToPublish(&view, destination.empty_levels, views.omitted(publisher.name()));
+    let mut name = names.routed(apex, Some(&[name].into()))?.pop().filter(|name| !name.wanted.targets.is_empty())?;
+    name.restrict(publisher.client_router().is_some());
+    Some(publisher.translate(&name, None).ok()?.group)
+}
+
+/// Whether the provider checks each set that gets traffic, and has another set for its clients.
+fn fails_over_by_itself(publisher: &dyn Publisher, apex: &OwnerName, group: &Group) -> bool {
+    // An alias within the zone leads to other sets of the group.
+    let is_nested = |set: &RecordSet| matches!(&set.content, Content::Alias(name) if name.is_below(apex));
+    let sets = group.sets_of(RecordType::A).chain(group.sets_of(RecordType::CNAME));
+    let sets: Vec<_> = sets.filter(|set| !is_nested(set)).collect();
+    let active = active_targets(group);
+    let has_traffic = |set: &RecordSet| match &set.content {
+        _ if set.properties.get(Routing::FAILOVER).is_some_and(|role| role == "SECONDARY") => false,
+        Content::Alias(host) => active.contains(host.as_wire()),
+        Content::Data(data) => data.iter().any(|value| active.contains(&**value)),
+    };
+    let has_substitute = |set: &RecordSet| {
+        let clients = SetClients::of(&set.properties);
+        sets.iter().any(|other| other.content != set.content && SetClients::of(&other.properties).includes(clients))
+    };
+    !sets.is_empty()
+        && sets.iter().filter(|set| has_traffic(set)).all(|set| publisher.monitors(set) && has_substitute(set))
+}
