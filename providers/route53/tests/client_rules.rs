@@ -186,7 +186,7 @@ async fn a_client_that_must_stay_never_gets_another_pool() {
 #[tokio::test]
 async fn a_failing_pool_reaches_other_clients_only_after_a_strict_rule_has_created_its_check() {
     let federation = Federation::service(THREE);
-    let (fixture, mut writer) = with_rules(&federation, "check tiers=a+c", "stay DE > a b", &managed()).await;
+    let (fixture, mut writer) = with_rules(&federation, "check", "stay DE > a b", &managed()).await;
     let uses_of_b = || fixture.lines().iter().filter(|line| line.contains("52.0.0.2")).count();
     let set_drain = |drain| federation.engine().set_local_drain(&"drain".into(), drain, Some(Timestamp(0)));
     federation.fail(&["52.0.0.1", "52.0.0.2"]);
@@ -201,5 +201,5 @@ async fn a_failing_pool_reaches_other_clients_only_after_a_strict_rule_has_creat
 
     writer.settle(&federation).await;
     assert_eq!(uses_of_b(), 2, "{:#?}", fixture.lines());
-    assert_eq!(fixture.in_country("US", "A", "52.0.0.1"), "3 100%");
+    assert_eq!(fixture.in_country("US", "A", "52.0.0.1 52.0.0.2"), "3 100%");
 }
