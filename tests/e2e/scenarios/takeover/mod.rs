@@ -12,7 +12,7 @@ use e2e::{
     api::kinds,
     dns,
     mcdns::{Wanted, command},
-    objects::{domain, merge, service},
+    objects::{SYSTEM, domain, merge, service},
     programs,
     server::ADMINISTRATOR,
     sites::Sites,
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use support::watchdog::Scratch;
 
 use self::{
-    workloads::{BLOG, SHOP, annotated, hosts_file},
+    workloads::{BANK, BLOG, SHOP, annotated, hosts_file},
     zone::{APEX, Cluster, RETURN_FLAGS, Sets, Zone, assert_same, sets_of_external_dns, without},
 };
 use crate::traffic;
@@ -31,10 +31,7 @@ use crate::traffic;
 fn clients_get_the_same_after_a_takeover_and_after_the_way_back() {
     let mut world = World::joined(2);
     world.host().create(kinds::DOMAIN, &domain("galactic", APEX));
-    let clusters = [(1, "ohio"), (2, "tokyo")].map(|(number, name)| {
-        let kubeconfig = world.kubeconfig(&format!("c{number}"), ADMINISTRATOR);
-        Cluster::new(name, world.member(number), kubeconfig)
-    });
+    let clusters = ohio_and_tokyo(&mut world);
     let zone = Zone::empty();
     let original = publish_shop(&zone, &clusters);
     let writes = zone.writes();
@@ -47,7 +44,7 @@ fn clients_get_the_same_after_a_takeover_and_after_the_way_back() {
     until_nothing_is_held(&mcdns);
     assert_eq!(zone.writes(), writes);
     restart(&mut mcdns, &publish(&[zone.publisher("sync")]));
-    zone.until_taken_over();
+    zone.until_taken_over(&[]);
     until_nothing_is_held(&mcdns);
     until_no_other_warning(&mcdns);
     zone.assert_unchanged_since(writes, &original);
@@ -81,6 +78,45 @@ fn clients_get_the_same_after_a_takeover_and_after_the_way_back() {
 }
 
 #[test]
+fn no_takeover_turns_target_health_off_or_removes_a_standby() {
+    const ON: &str = "evaluate_target_health: true";
+    let mut world = World::joined(2);
+    world.host().create(kinds::DOMAIN, &domain("galactic", APEX));
+    let clusters = ohio_and_tokyo(&mut world);
+    for cluster in &clusters {
+        BANK.deploy(cluster.name, &cluster.api);
+    }
+    let zone = Zone::empty();
+    zone.publish_with_external_dns(&clusters);
+    let original = zone.sets();
+    let writes = zone.writes();
+    // Each of the five names has two aliases, with the types A and AAAA.
+    assert!(original.len() == 20 && original.iter().all(|set| set.contains(ON)), "{original:#?}");
+
+    let sources = sources(&world.folder("resolver").join("hosts"), &hosts_file());
+    let mcdns = with_aws(&world).settings(&sources).settings(&publish(&[zone.publisher("sync")])).start();
+    let held = BANK.host("held");
+    zone.until_taken_over(&[&held]);
+    let checksum = until_held(&mcdns, &format!("the target health of {held} would be turned off"));
+    zone.assert_unchanged_since(writes, &original);
+
+    // After the release, only the standby that asks to stay without endpoints loses its target health.
+    let release = json!({"metadata": {"annotations": {"mcdns.io/release": checksum}}});
+    world.host().patch(kinds::DOMAIN, &format!("{SYSTEM}/galactic"), "", &release);
+    zone.until_taken_over(&[]);
+    let (idle, mut released): (Sets, Sets) =
+        original.into_iter().partition(|set| set.contains("bank-held.ap-northeast-1"));
+    released.extend(idle.iter().map(|set| set.replace(ON, "evaluate_target_health: false")));
+    assert_same(&zone.sets(), &released);
+    until_nothing_is_held(&mcdns);
+
+    // The path to the ExternalName Service does not keep a cluster without ready Pods.
+    clusters[0].api.slice("bank/paths", &["10.0.0.1"], false);
+    released.retain(|set| !set.contains("bank-paths.us-east-2"));
+    zone.until_sets("the unready Pods", &released);
+}
+
+#[test]
 fn linked_sites_take_over_and_move_the_traffic() {
     take_over_with_linked_sites(None);
 }
@@ -109,7 +145,7 @@ pub(crate) fn take_over_with_linked_sites(older: Option<(&str, &Path)>) {
             _ => sites[name].mcdns.revive(),
         }
     }
-    zone.until_taken_over();
+    zone.until_taken_over(&[]);
     sites.servers().for_each(|site| until_no_other_warning(&site.mcdns));
     zone.assert_unchanged_since(writes, &original);
 
@@ -177,6 +213,13 @@ fn an_internal_load_balancer_does_not_reach_a_public_view() {
     }
     let written = public.ever_written();
     assert_eq!(count(&written, PUBLIC), written.len(), "{written:#?}");
+}
+
+fn ohio_and_tokyo(world: &mut World) -> [Cluster; 2] {
+    [(1, "ohio"), (2, "tokyo")].map(|(number, name)| {
+        let kubeconfig = world.kubeconfig(&format!("c{number}"), ADMINISTRATOR);
+        Cluster::new(name, world.member(number), kubeconfig)
+    })
 }
 
 /// Deploys the first release, and returns what external-dns publishes for it.
@@ -267,6 +310,17 @@ fn until_nothing_is_held(mcdns: &Mcdns) {
         let (succeeded, stdout, stderr) = command(&["plan", "--admin", &mcdns.admin.to_string()]);
         if succeeded { Ok(()) } else { Err(stdout + &stderr) }
     });
+}
+
+/// Waits until `mcdns plan` shows a hold with this reason, and returns its checksum.
+#[track_caller]
+fn until_held(mcdns: &Mcdns, reason: &str) -> String {
+    wait_for("the hold", || {
+        let (_, stdout, stderr) = command(&["plan", "--admin", &mcdns.admin.to_string()]);
+        let rest = stdout.split_once(reason).and_then(|(_, rest)| rest.split_once("mcdns.io/release: "));
+        let checksum = rest.and_then(|(_, rest)| rest.split_whitespace().next());
+        checksum.map(str::to_owned).ok_or_else(|| format!("{stdout}{stderr}"))
+    })
 }
 
 /// Waits until the only warning is the one that `alias: "false"` has no effect.

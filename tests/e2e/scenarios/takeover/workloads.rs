@@ -56,6 +56,19 @@ const OBJECTS: &str = "
     legacy    tokyo legacy    nlb      alias=true target=shop.us-east-2.elasticbeanstalk.com \
                                        aws-target-hosted-zone=Z14LCN19Q5QHIC";
 
+/// Like [`OBJECTS`]: names that Route 53 fails over by target health, each with a standby in Tokyo.
+const STANDBY_OBJECTS: &str = "
+    paths     ohio  paths     mixed    set-identifier=ohio aws-weight=100
+    paths     tokyo paths     mixed    set-identifier=tokyo aws-weight=0
+    explicit  ohio  explicit  alb      set-identifier=ohio aws-weight=100 aws-evaluate-target-health=true
+    explicit  tokyo explicit  idle     set-identifier=tokyo aws-weight=0 aws-evaluate-target-health=true
+    held      ohio  held      alb      set-identifier=ohio aws-weight=100 aws-evaluate-target-health=true
+    held      tokyo held      idle     set-identifier=tokyo aws-weight=0
+    roles     ohio  roles     nlb      set-identifier=ohio aws-failover=PRIMARY aws-health-check-id=check-1
+    roles     tokyo roles     empty    set-identifier=tokyo aws-failover=SECONDARY
+    weights   ohio  weights   nlb      set-identifier=ohio aws-weight=100
+    weights   tokyo weights   empty    set-identifier=tokyo aws-weight=0";
+
 /// The health checks that the annotations refer to.
 pub(super) const HEALTH_CHECKS: [&str; 2] = ["check-1", "check-2"];
 const EXTERNAL_NAME: &str = "api.partner.example.net";
@@ -72,12 +85,15 @@ pub(super) struct Release {
     pub(super) namespace: &'static str,
     /// The first three octets of its load balancers' addresses.
     network: &'static str,
+    table: &'static str,
 }
 
 /// What external-dns publishes first.
-pub(super) const SHOP: Release = Release { namespace: "shop", network: "192.0.2" };
+pub(super) const SHOP: Release = Release { namespace: "shop", network: "192.0.2", table: OBJECTS };
 /// The same manifests under names that external-dns has never published.
-pub(super) const BLOG: Release = Release { namespace: "blog", network: "198.51.100" };
+pub(super) const BLOG: Release = Release { namespace: "blog", network: "198.51.100", table: OBJECTS };
+/// Standbys, most of which have no Pod.
+pub(super) const BANK: Release = Release { namespace: "bank", network: "198.18.0", table: STANDBY_OBJECTS };
 
 /// How an object gets its target.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -92,9 +108,15 @@ enum Form {
     Backend,
     /// An `ExternalName` Service.
     External,
+    /// Like [`Form::Alb`], with a second path that leads to an `ExternalName` Service.
+    Mixed,
+    /// Like [`Form::Alb`], without a Pod, and with `mcdns.io/allow-without-endpoints`.
+    Idle,
+    /// Like [`Form::Nlb`], scaled to zero.
+    Empty,
 }
 
-/// One line of [`OBJECTS`] in a release.
+/// One line of the table of a release.
 struct Object {
     host: String,
     cluster: &'static str,
@@ -106,10 +128,10 @@ struct Object {
     address: String,
 }
 
-/// Returns a hosts file with every target of both releases.
+/// Returns a hosts file with every target of all releases.
 pub(super) fn hosts_file() -> String {
     let mut text = OTHER_HOSTS.to_owned();
-    for object in [SHOP, BLOG].into_iter().flat_map(Release::objects) {
+    for object in [SHOP, BLOG, BANK].into_iter().flat_map(Release::objects) {
         writeln!(text, "{} {}", object.address, object.load_balancer).expect("a string grows");
     }
     text
@@ -126,7 +148,7 @@ pub(super) fn annotated(pairs: &str) -> Value {
 }
 
 impl Release {
-    /// Creates the objects of one cluster, each with a ready Pod.
+    /// Creates the objects of one cluster, each with a ready Pod unless its form has none.
     pub(super) fn deploy(self, cluster: &str, api: &Api) {
         api.namespace(self.namespace);
         self.objects().filter(|object| object.cluster == cluster).for_each(|object| object.deploy(api));
@@ -144,16 +166,16 @@ impl Release {
     }
 
     fn objects(self) -> impl Iterator<Item = Object> {
-        OBJECTS.trim().lines().zip(1..).map(move |(line, number)| self.parse(line, number))
+        self.table.trim().lines().zip(1..).map(move |(line, number)| self.parse(line, number))
     }
 
     fn parse(self, line: &'static str, number: u8) -> Object {
-        let Self { namespace, network } = self;
+        let Self { namespace, network, .. } = self;
         let words: Vec<&'static str> = line.split_whitespace().collect();
         let (&[label, cluster, name, form], annotations) = words.split_first_chunk::<4>().expect("four columns");
         let form = Form::parse(form);
         let region = if cluster == "ohio" { "us-east-2" } else { "ap-northeast-1" };
-        let service = if form == Form::Alb { format!("{region}.elb") } else { format!("elb.{region}") };
+        let service = if form.is_ingress() { format!("{region}.elb") } else { format!("elb.{region}") };
         Object {
             host: self.host(label),
             cluster,
@@ -174,43 +196,73 @@ impl Form {
             "address" => Self::Address,
             "backend" => Self::Backend,
             "external" => Self::External,
+            "mixed" => Self::Mixed,
+            "idle" => Self::Idle,
+            "empty" => Self::Empty,
             _ => panic!("unknown form {word}"),
         }
+    }
+
+    fn is_ingress(self) -> bool {
+        matches!(self, Self::Alb | Self::Mixed | Self::Idle)
     }
 }
 
 impl Object {
     fn deploy(&self, api: &Api) {
         let Self { name, load_balancer, .. } = self;
-        if self.form != Form::External {
-            api.slice(name, &["10.0.0.1"], true);
+        match self.form {
+            Form::External => {}
+            Form::Idle | Form::Empty => api.slice(name, &[], true),
+            _ => api.slice(name, &["10.0.0.1"], true),
         }
         api.apply(kinds::SERVICE, &self.service());
         match self.form {
-            Form::Nlb => api.balance(kinds::SERVICE, name, &[load_balancer]),
+            Form::Nlb | Form::Empty => api.balance(kinds::SERVICE, name, &[load_balancer]),
             Form::Address => api.balance(kinds::SERVICE, name, &[&self.address]),
-            Form::Alb => {
+            Form::Alb | Form::Mixed | Form::Idle => {
                 api.ingress(name, &self.host, &[]);
                 api.patch(kinds::INGRESS, name, "", &annotated(&self.annotations));
                 api.balance(kinds::INGRESS, name, &[load_balancer]);
             }
             Form::Backend | Form::External => {}
         }
+        if self.form == Form::Mixed {
+            self.add_external_path(api);
+        }
+        if self.form == Form::Idle {
+            let allowed = json!({"metadata": {"annotations": {"mcdns.io/allow-without-endpoints": "true"}}});
+            api.patch(kinds::INGRESS, name, "", &allowed);
+        }
+    }
+
+    fn add_external_path(&self, api: &Api) {
+        let (namespace, name) = self.name.split_once('/').expect("NAMESPACE/NAME");
+        let mut external = service(&format!("{namespace}/old"));
+        external["spec"] = json!({"type": "ExternalName", "externalName": EXTERNAL_NAME});
+        api.apply(kinds::SERVICE, &external);
+        let paths = [("/", name), ("/old", "old")].map(|(path, service)| {
+            json!({"path": path, "pathType": "Prefix", "backend": {"service": {"name": service, "port": {"number": 80}}}})
+        });
+        let rules = json!({"spec": {"rules": [{"host": self.host, "http": {"paths": paths}}]}});
+        api.patch(kinds::INGRESS, &self.name, "", &rules);
     }
 
     fn service(&self) -> Value {
         let mut object = service(&self.name);
         let own = format!("hostname={} {}", self.host, self.annotations);
         let annotations = match self.form {
-            Form::Alb => String::new(),
+            Form::Alb | Form::Mixed | Form::Idle => String::new(),
             Form::Backend => format!("{own} target={}", self.load_balancer),
-            Form::Nlb | Form::Address | Form::External => own,
+            Form::Nlb | Form::Empty | Form::Address | Form::External => own,
         };
         merge(&mut object, &annotated(&annotations));
         match self.form {
-            Form::Alb | Form::Backend => object["spec"] = json!({"selector": {"app": "web"}, "ports": [{"port": 80}]}),
+            Form::Alb | Form::Mixed | Form::Idle | Form::Backend => {
+                object["spec"] = json!({"selector": {"app": "web"}, "ports": [{"port": 80}]})
+            }
             Form::External => object["spec"] = json!({"type": "ExternalName", "externalName": EXTERNAL_NAME}),
-            Form::Nlb | Form::Address => {}
+            Form::Nlb | Form::Empty | Form::Address => {}
         }
         object
     }

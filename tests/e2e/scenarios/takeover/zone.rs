@@ -129,12 +129,13 @@ impl Zone {
         wait_for(what, || compare(&self.sets(), expected));
     }
 
-    /// Waits until every ownership record is that of mcdns.
+    /// Waits until every ownership record is that of mcdns, except for those of these host names.
     #[track_caller]
-    pub(super) fn until_taken_over(&self) {
+    pub(super) fn until_taken_over(&self, except: &[&str]) {
         let is_former = |text: &String| text.contains("external-dns/owner=") && !text.contains("owner=prod");
         wait_for("the takeover", || {
-            let all = self.route53.records(&self.id);
+            let mut all = self.route53.records(&self.id);
+            all.retain(|set| !except.iter().any(|host| set.name.contains(host)));
             let left: Vec<_> = all.iter().filter(|set| set.values.iter().any(is_former)).map(|set| &set.name).collect();
             if left.is_empty() { Ok(()) } else { Err(format!("{left:#?}")) }
         });
