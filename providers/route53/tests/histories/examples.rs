@@ -110,13 +110,13 @@ async fn a_name_with_a_mistake_fails_over_and_back(#[values(Extra::Typo, Extra::
     assert_eq!(world.reported(), [(Reason::NameFrozen, Severity::Error)]);
 
     world.edit(Edit::Ready(2, false)).await;
-    assert_eq!(world.sets(), "A:mcdns-fallback/a=1 A:mcdns-fallback/b=1");
+    assert_eq!(world.clusters_for("US")[0], "a");
     assert_eq!(world.reported(), [(Reason::FallbackSets, Severity::Error)]);
-    assert!(world.describe(0).contains("locations and regions no longer apply"));
+    assert!(world.describe(0).contains("keep only weights and locations"));
 
     world.pass(Event::Restart).await;
     world.edit(Edit::Ready(2, true)).await;
-    assert_eq!(world.clusters_for("JP")[0], "abc");
+    assert_eq!(["JP", "US"].map(|country| world.clusters_for(country)[0].clone()), ["a", "c"]);
 
     world.edit(Edit::Annotate(1, Extra::None)).await;
     assert_eq!((world.sets().as_str(), world.reported()), ("A:a A:b A:c", vec![]));
@@ -128,11 +128,11 @@ async fn the_first_location_of_a_rollout_takes_the_name_from_no_client() {
     world.edit(Edit::Route(0, Routing::Country("DE"))).await;
     assert_eq!(world.clusters_for("US")[0], "ab");
     assert_eq!(world.reported(), [(Reason::NameFrozen, Severity::Warning)]);
-    for (cluster, expected) in [(0, "b"), (1, "a")] {
+    for (cluster, during, after) in [(0, "b", ["b", "b"]), (1, "a", ["a", "b"])] {
         world.edit(Edit::Ready(cluster, false)).await;
-        assert_eq!(world.clusters_for("US")[0], expected);
+        assert_eq!(world.clusters_for("US")[0], during);
         world.edit(Edit::Ready(cluster, true)).await;
-        assert_eq!(world.clusters_for("US")[0], "a");
+        assert_eq!(["DE", "US"].map(|country| world.clusters_for(country)[0].clone()), after);
     }
     world.edit(Edit::Route(1, Routing::Country("*"))).await;
     assert_eq!((world.sets().as_str(), world.reported()), ("A:a A:b", vec![]));
@@ -141,7 +141,7 @@ async fn the_first_location_of_a_rollout_takes_the_name_from_no_client() {
 #[tokio::test]
 async fn a_new_name_in_the_middle_of_a_rollout_answers_every_client() {
     let world = with_addresses(&[Routing::Country("DE"), Routing::None]).await;
-    assert_eq!(world.clusters_for("US")[0], "a");
+    assert_eq!(["DE", "US"].map(|country| world.clusters_for(country)[0].clone()), ["a", "b"]);
     assert_eq!(world.reported(), [(Reason::FallbackSets, Severity::Warning)]);
 }
 
@@ -241,4 +241,125 @@ async fn turkey_fails_over_to_europe(#[case] continent: &'static str, #[case] cl
     world.edit(Edit::Ready(1, false)).await;
     assert_eq!((world.clusters_for("TR")[0].as_str(), world.sets().as_str()), (cluster, sets));
     assert_eq!(world.observe()[0].has_error, continent == "AS");
+}
+
+const ROLES: [Routing; 2] = [Routing::Primary, Routing::Secondary];
+
+impl World {
+    /// Returns the clusters that a client gets if mcdns stops, and the load balancer in `a` fails.
+    fn without_mcdns(&self) -> String {
+        let seen = self.observe().swap_remove(0);
+        let (_, after) = seen.answers[0].unattended.iter().find(|((cluster, _), _)| *cluster == 0).expect("traffic");
+        after.ipv4.iter().map(|(cluster, _)| CLUSTERS[*cluster].0).collect()
+    }
+}
+
+fn with_load_balancers(routings: [Routing; 2]) -> Name {
+    name_of(&routings.map(|routing| (Shape::AwsHost, routing)))
+}
+
+#[tokio::test]
+async fn a_path_to_an_external_name_neither_keeps_a_cluster_nor_ends_its_target_health() {
+    let name = Name { has_ingresses: true, ..with_load_balancers([Routing::Weight(100), Routing::Weight(0)]) };
+    let mut world = World::start(SETUP, vec![name]).await;
+    world.edit(Edit::AddExternalPath(0)).await;
+    assert_eq!(world.without_mcdns(), "b");
+    world.edit(Edit::Ready(0, false)).await;
+    assert_eq!(world.clusters_for("DE")[0], "b");
+}
+
+#[rstest]
+#[tokio::test]
+async fn only_an_object_that_may_idle_loses_its_target_health(
+    #[values(None, Some(Steering::Tiers))] policy: Option<Steering>,
+) {
+    let mut world = World::start(SETUP, vec![Name { policy, ..with_load_balancers(ROLES) }]).await;
+    world.edit(Edit::Annotate(1, Extra::MayIdle)).await;
+    assert_eq!(world.without_mcdns(), "b");
+    world.edit(Edit::Annotate(0, Extra::MayIdle)).await;
+    assert_eq!(world.without_mcdns(), "a");
+}
+
+#[rstest]
+#[tokio::test]
+async fn the_last_standby_outlasts_an_outage_but_no_cordon_or_drain(
+    #[values(None, Some(Steering::Tiers))] policy: Option<Steering>,
+    #[values(true, false)] is_unreachable: bool,
+) {
+    let mut world = World::start(SETUP, vec![Name { policy, ..with_load_balancers(ROLES) }]).await;
+    let healthy = world.sets();
+    if is_unreachable {
+        world.pass(Event::Unreachable(1, true)).await;
+    } else {
+        world.edit(Edit::ScaleToZero(1)).await;
+    }
+    world.pass(Event::Restart).await;
+    assert_eq!(world.sets(), healthy);
+    assert_eq!(world.clusters_for("DE")[0], "a");
+    assert_eq!(world.without_mcdns(), "b");
+    assert!(
+        world
+            .problems()
+            .iter()
+            .any(|problem| problem.reason == Reason::NoStandby || problem.reason == Reason::PoolDown)
+    );
+    for take_out in [Event::Cordon, Event::Drain] {
+        world.pass(take_out(1, true)).await;
+        assert_eq!(world.without_mcdns(), "a");
+        world.pass(take_out(1, false)).await;
+        world.pass(Event::Wait(400)).await;
+        assert_eq!(world.sets(), healthy);
+    }
+}
+
+#[tokio::test]
+async fn a_standby_that_is_down_leaves_if_route_53_cannot_check_it_or_another_is_healthy() {
+    let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0), Routing::Weight(0)]).await;
+    world.pass(Event::Unreachable(1, true)).await;
+    assert_eq!(world.sets(), "A:a=100 A:c=0");
+    world.edit(Edit::ScaleToZero(2)).await;
+    assert_eq!(world.sets(), "A:a=100 A:b=0");
+}
+
+#[tokio::test]
+async fn a_primary_returns_although_its_standby_got_a_typo_during_the_outage() {
+    let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0)]).await;
+    world.edit(Edit::Ready(0, false)).await;
+    world.edit(Edit::Annotate(1, Extra::Typo)).await;
+    assert_eq!(world.sets(), "A:b=0");
+    world.edit(Edit::Ready(0, true)).await;
+    assert_eq!(world.sets(), "A:mcdns-fallback/a=100 A:mcdns-fallback/b=1");
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_frozen_set_follows_a_new_load_balancer(#[values(Extra::Typo, Extra::MissingCheck)] mistake: Extra) {
+    let mut world = with_addresses(&[Routing::Country("*"), Routing::Country("DE")]).await;
+    world.edit(Edit::Annotate(1, mistake)).await;
+    world.edit(Edit::NewLoadBalancer(0, Shape::TwoAddresses)).await;
+    assert_eq!((world.sets().as_str(), world.reported()), ("A:a A:b", vec![(Reason::NameFrozen, Severity::Error)]));
+    assert_eq!(world.observe()[0].published, [(0, 1), (1, 0)].into());
+    assert_eq!(["DE", "US"].map(|country| world.clusters_for(country)[0].clone()), ["b", "a"]);
+}
+
+#[tokio::test]
+async fn a_deleted_location_that_no_other_set_includes_stays_for_30_seconds() {
+    let mut world = with_addresses(&[Routing::Country("*"), Routing::Continent("AS"), Routing::Country("DE")]).await;
+    world.edit(Edit::Delete(2)).await;
+    assert_eq!(world.sets(), "A:a A:b");
+    world.edit(Edit::Delete(0)).await;
+    world.pass(Event::Wait(28)).await;
+    assert_eq!(world.clusters_for("US")[0], "a");
+    world.pass(Event::None).await;
+    assert_eq!(world.sets(), "A:b");
+}
+
+#[tokio::test]
+async fn a_new_load_balancer_does_not_wait_for_a_deleted_location() {
+    let objects = [(Shape::Cdn, Routing::Country("*")), (Shape::AwsHost, Routing::Continent("AS"))];
+    let mut world = World::start(SETUP, vec![name_of(&objects)]).await;
+    world.edit(Edit::Delete(0)).await;
+    assert_eq!(world.clusters_for("US")[0], "a");
+    world.edit(Edit::NewLoadBalancer(1, Shape::AwsHost)).await;
+    assert_eq!(world.observe()[0].published, [(1, 1)].into());
 }

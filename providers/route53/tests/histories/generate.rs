@@ -27,7 +27,7 @@ const SHAPES: [&[Shape]; 5] = [
     &[Shape::Cdn, Shape::Address, Shape::DualStackAwsHost],
 ];
 const STEERINGS: [Steering; 4] = [Steering::Tiers, Steering::Weights, Steering::Proximity, Steering::ClientRule];
-const EXTRAS: [Extra; 8] = [
+const EXTRAS: [Extra; 9] = [
     Extra::None,
     Extra::None,
     Extra::Typo,
@@ -36,6 +36,7 @@ const EXTRAS: [Extra; 8] = [
     Extra::Check,
     Extra::CapitalFalse,
     Extra::EmptyValue,
+    Extra::MayIdle,
 ];
 
 pub(super) fn run(rng: &mut Rng, is_private: bool, names: usize) -> Run {
@@ -48,15 +49,17 @@ pub(super) fn run(rng: &mut Rng, is_private: bool, names: usize) -> Run {
 fn events(rng: &mut Rng) -> Vec<Event> {
     let mut cordoned = None;
     let mut drained = None;
+    let mut unreachable = None;
+    let mut is_impaired = false;
     let mut events = Vec::new();
     for _ in 0..STEPS {
         let cluster = rng.below(CLUSTERS.len());
-        // Every second cordon or drain ends the one before.
+        // Every second cordon, drain or partition ends the one before.
         let toggle = |state: &mut Option<usize>| match state.take() {
             Some(earlier) => (earlier, false),
             None => (*state.insert(cluster), true),
         };
-        events.push(match rng.below(16) {
+        events.push(match rng.below(21) {
             0 | 1 => {
                 let (cluster, is_on) = toggle(&mut cordoned);
                 Event::Cordon(cluster, is_on)
@@ -67,6 +70,14 @@ fn events(rng: &mut Rng) -> Vec<Event> {
             }
             4 => Event::Restart,
             5 => Event::Wait(*rng.choose(&[31, 400])),
+            6 | 7 => {
+                let (cluster, is_on) = toggle(&mut unreachable);
+                Event::Unreachable(cluster, is_on)
+            }
+            8 => {
+                is_impaired = !is_impaired;
+                Event::OnlyRecordChanges(is_impaired)
+            }
             _ => Event::None,
         });
     }
@@ -82,6 +93,7 @@ fn history(rng: &mut Rng, events: &[Event]) -> History {
         _ => {}
     }
     start.has_check = start.policy.is_some() && rng.below(3) > 0;
+    start.has_ingresses = rng.below(4) == 0;
     let first = *rng.choose(&SCHEMES);
     let next = *rng.choose(&SCHEMES);
     for (cluster, routing) in first.into_iter().enumerate() {
@@ -109,7 +121,13 @@ fn history(rng: &mut Rng, events: &[Event]) -> History {
 }
 
 fn edit(rng: &mut Rng, name: &Name, (cluster, object): (usize, Object), shapes: &[Shape], routing: Routing) -> Edit {
-    match rng.below(12) {
+    let has_outage = name.all().any(|(_, other)| !other.is_ready);
+    match rng.below(15) {
+        11 => Edit::ScaleToZero(cluster),
+        12 if name.has_ingresses => Edit::AddExternalPath(cluster),
+        12 if rng.below(2) == 0 => Edit::AddForeignRecord,
+        13 if has_outage => Edit::Annotate(cluster, Extra::Typo),
+        12 | 13 => Edit::None,
         0..=3 if !object.is_ready => Edit::Ready(cluster, true),
         0..=1 if name.has_check => Edit::Passes(cluster, !object.passes),
         0..=3 => Edit::Ready(cluster, false),

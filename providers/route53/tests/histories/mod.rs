@@ -7,6 +7,7 @@
 //! | `manifests` | the same as files |
 //! | `generate` | random histories |
 //! | `world` | the engine, the publisher and the hosted zone |
+//! | `situation` | the state of a name, in the terms of the manual |
 //! | `oracle` | the properties, and their exceptions |
 //!
 //! Many names share one run, because they can share its cordons, drains and restarts.
@@ -16,6 +17,7 @@ mod generate;
 mod manifests;
 mod model;
 mod oracle;
+mod situation;
 mod world;
 
 use rstest::rstest;
@@ -46,7 +48,7 @@ async fn play(run: &Run) -> Result<(), Failure> {
             world.apply(run.events[index], edits).await;
         }
         for (name, (judge, seen)) in judges.iter_mut().zip(world.observe()).enumerate() {
-            let verdict = judge.check(&world.names[name], &world.clusters, &seen);
+            let verdict = judge.check(&world.situation(name), &seen);
             verdict.map_err(|why| Failure {
                 name,
                 message: format!("after step {step}, {why}\n{}", world.describe(name)),

@@ -4,8 +4,9 @@ use std::fmt;
 
 /// The name and the region of each cluster.
 pub(super) const CLUSTERS: [(&str, &str); 3] = [("a", "us-east-2"), ("b", "eu-west-1"), ("c", "ap-northeast-1")];
-/// A health check that the account has, and one that it lacks.
-pub(super) const CHECK: &str = "b6c1";
+/// The account's health check for each cluster.
+pub(super) const CHECKS: [&str; 3] = ["b6c1", "b6c2", "b6c3"];
+/// A health check that the account lacks.
 pub(super) const MISSING_CHECK: &str = "dead-c4ec";
 
 /// The settings of a run.
@@ -56,10 +57,13 @@ pub(super) enum Extra {
     Typo,
     /// A health check that only Route 53 knows to be missing.
     MissingCheck,
+    /// `mcdns.io/allow-without-endpoints`.
+    MayIdle,
 }
 
-/// A Service in one cluster.
+/// A Service or an Ingress in one cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Object {
     /// The day of its creation.
     pub day: u8,
@@ -69,6 +73,10 @@ pub(super) struct Object {
     pub routing: Routing,
     pub extra: Extra,
     pub is_ready: bool,
+    /// False if it is scaled to zero.
+    pub has_pods: bool,
+    /// Whether an Ingress has a second path, which leads to an `ExternalName` Service.
+    pub has_external_path: bool,
     /// Whether its load balancer passes a health check.
     pub passes: bool,
 }
@@ -93,13 +101,19 @@ pub(super) struct Name {
     pub objects: [Option<Object>; 3],
     pub policy: Option<Steering>,
     pub has_check: bool,
+    /// Whether its objects are Ingresses.
+    pub has_ingresses: bool,
+    /// Whether another writer has added a CAA record.
+    pub has_foreign_record: bool,
 }
 
-/// What an operator has done to a cluster.
+/// The state of a cluster.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Cluster {
     pub is_cordoned: bool,
     pub is_drained: bool,
+    /// Whether mcdns cannot reach it, although clients can.
+    pub is_unreachable: bool,
 }
 
 /// An event that concerns all names.
@@ -108,6 +122,9 @@ pub(super) enum Event {
     None,
     Cordon(usize, bool),
     Drain(usize, bool),
+    Unreachable(usize, bool),
+    /// Route 53 accepts changes of records, but no other write and no list of checks.
+    OnlyRecordChanges(bool),
     Restart,
     Wait(i64),
 }
@@ -120,6 +137,9 @@ pub(super) enum Edit {
     Create(usize, Object),
     Delete(usize),
     Ready(usize, bool),
+    ScaleToZero(usize),
+    AddExternalPath(usize),
+    AddForeignRecord,
     Passes(usize, bool),
     NewLoadBalancer(usize, Shape),
     Route(usize, Routing),
@@ -143,6 +163,18 @@ pub(super) struct Run {
 impl Shape {
     pub(super) fn has_ipv6(self) -> bool {
         matches!(self, Self::DualStackAddresses | Self::DualStackAwsHost)
+    }
+
+    pub(super) fn is_address(self) -> bool {
+        matches!(self, Self::Address | Self::TwoAddresses | Self::DualStackAddresses)
+    }
+
+    pub(super) fn is_aws_load_balancer(self) -> bool {
+        matches!(self, Self::AwsHost | Self::DualStackAwsHost)
+    }
+
+    pub(super) fn is_written_target(self) -> bool {
+        matches!(self, Self::Cdn | Self::CloudFront)
     }
 }
 
@@ -174,7 +206,17 @@ impl Routing {
 
 impl Object {
     pub(super) fn new(day: u8, shape: Shape, routing: Routing) -> Self {
-        Self { day, shape, generation: 0, routing, extra: Extra::None, is_ready: true, passes: true }
+        Self {
+            day,
+            shape,
+            generation: 0,
+            routing,
+            extra: Extra::None,
+            is_ready: true,
+            has_pods: true,
+            has_external_path: false,
+            passes: true,
+        }
     }
 
     /// Whether the value of its routing annotation is invalid. Only AWS knows its regions, and any value turns on
@@ -192,7 +234,14 @@ impl Name {
             Edit::None => {}
             Edit::Create(cluster, object) => _ = self.objects[cluster].get_or_insert(object),
             Edit::Delete(cluster) => self.objects[cluster] = None,
-            Edit::Ready(cluster, is_ready) => change(cluster, &|object| object.is_ready = is_ready),
+            Edit::Ready(cluster, is_ready) => {
+                change(cluster, &|object| *object = Object { is_ready, has_pods: true, ..*object })
+            }
+            Edit::ScaleToZero(cluster) => {
+                change(cluster, &|object| *object = Object { is_ready: false, has_pods: false, ..*object });
+            }
+            Edit::AddExternalPath(cluster) => change(cluster, &|object| object.has_external_path = true),
+            Edit::AddForeignRecord => self.has_foreign_record = true,
             Edit::Passes(cluster, passes) => change(cluster, &|object| object.passes = passes),
             Edit::NewLoadBalancer(cluster, shape) => change(cluster, &|object| {
                 *object = Object { shape, generation: object.generation + 1, passes: true, ..*object };
@@ -212,7 +261,7 @@ impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{:?}", self.setup)?;
         for History { start, edits } in &self.histories {
-            writeln!(f, "policy {:?}, check {}", start.policy, start.has_check)?;
+            writeln!(f, "policy {:?}, check {}, Ingresses {}", start.policy, start.has_check, start.has_ingresses)?;
             for (cluster, object) in start.all() {
                 writeln!(f, "  cluster {cluster}: {object:?}")?;
             }

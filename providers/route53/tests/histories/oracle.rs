@@ -1,10 +1,11 @@
 //! Judges what clients get, by the manual alone.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use support::route53::continent_of;
-
-use super::model::{Cluster, Extra, MISSING_CHECK, Name, Object, Routing, Steering};
+use super::{
+    model::{MISSING_CHECK, Object, Shape},
+    situation::{Situation, Target},
+};
 
 /// The country of each client, and the AWS region that it is near.
 pub(super) const CLIENTS: [(&str, &str); 5] = [
@@ -15,9 +16,6 @@ pub(super) const CLIENTS: [(&str, &str); 5] = [
     ("BR", "sa-east-1"),
 ];
 
-/// A load balancer: the index of its cluster, and its generation.
-pub(super) type Target = (usize, u8);
-
 /// What one client may get.
 #[derive(Debug, Default)]
 pub(super) struct Answers {
@@ -25,6 +23,16 @@ pub(super) struct Answers {
     /// Whether some of its A queries get no address.
     pub may_get_nothing: bool,
     pub ipv6: BTreeSet<Target>,
+    /// What happens if one of the targets in `ipv4` fails.
+    pub unattended: BTreeMap<Target, Unattended>,
+}
+
+/// What a client gets if mcdns stops, one load balancer fails, and all others work.
+#[derive(Debug, Default)]
+pub(super) struct Unattended {
+    pub ipv4: BTreeSet<Target>,
+    /// Whether another published set includes the client.
+    pub has_other_set: bool,
 }
 
 /// What is seen of one name after an event.
@@ -34,6 +42,8 @@ pub(super) struct Seen {
     pub answers: Vec<Answers>,
     /// The targets in the hosted zone, whether or not a client gets them.
     pub published: BTreeSet<Target>,
+    /// Whether every published set has the weight 0 or the role `SECONDARY`.
+    pub has_only_standbys: bool,
     /// The errors with which Route 53 has refused changes of the name.
     pub refusals: Vec<String>,
     /// Whether `status` has an error about the name.
@@ -49,76 +59,12 @@ pub(super) struct Judge {
     active: BTreeSet<usize>,
     /// The countries whose clients got nothing then.
     unanswered: BTreeSet<&'static str>,
-}
-
-/// The state of a name, in the terms of the manual.
-struct Situation<'a> {
-    name: &'a Name,
-    clusters: &'a [Cluster],
-}
-
-impl Situation<'_> {
-    /// "With any other field, the policy *steers* the name, and the annotations for Route 53 have no effect."
-    fn routing(&self, object: &Object) -> Routing {
-        if self.follows_annotations() { object.routing } else { Routing::None }
-    }
-
-    fn follows_annotations(&self) -> bool {
-        self.name.policy.is_none_or(|steering| steering == Steering::None)
-    }
-
-    fn is_healthy(&self, cluster: usize, object: &Object) -> bool {
-        object.is_ready && (object.passes || !self.name.has_check) && !self.clusters[cluster].is_cordoned
-    }
-
-    fn healthy(&self) -> impl Iterator<Item = (usize, &Object)> + Clone {
-        self.name.all().filter(|(cluster, object)| self.is_healthy(*cluster, object))
-    }
-
-    fn is_dead(&self, (cluster, generation): Target) -> bool {
-        self.name.objects[cluster].is_none_or(|one| one.generation != generation || !self.is_healthy(cluster, &one))
-    }
-
-    /// Whether an object asks for the clients in a country.
-    fn is_meant_for(&self, object: &Object, country: &str) -> bool {
-        match self.routing(object) {
-            Routing::Country(code) => !object.has_typo() && (code == "*" || code == country),
-            Routing::Continent(code) => !object.has_typo() && continent_of(country) == Some(code),
-            _ => true,
-        }
-    }
-
-    /// "A standby has the weight 0 or `SECONDARY`."
-    fn is_standby(&self, cluster: usize, object: &Object) -> bool {
-        let is_annotated =
-            matches!(self.routing(object), Routing::Weight(0) | Routing::Secondary) && !object.has_typo();
-        is_annotated || self.name.policy == Some(Steering::Weights) && cluster == 2
-    }
-
-    /// The healthy objects that are no standby, and are not drained.
-    fn primaries(&self) -> impl Iterator<Item = (usize, &Object)> {
-        self.healthy()
-            .filter(|(cluster, object)| !self.is_standby(*cluster, object) && !self.clusters[*cluster].is_drained)
-    }
-
-    fn kinds_differ(&self) -> bool {
-        self.name.all().map(|(_, object)| self.routing(object).kind()).collect::<BTreeSet<_>>().len() > 1
-    }
-
-    fn has_mistake(&self) -> bool {
-        let is_wrong = |object: &Object| object.has_typo() || object.extra == Extra::MissingCheck;
-        self.follows_annotations() && self.name.all().any(|(_, object)| is_wrong(object))
-    }
-
-    fn may_be_frozen(&self) -> bool {
-        self.has_mistake() || self.kinds_differ()
-    }
-
-    /// Whether `status` speaks for the clients in a country: they are in a declared location, or the name has none.
-    fn counts(&self, country: &str) -> bool {
-        let mut located = self.name.all().filter(|(_, object)| self.routing(object).is_location()).peekable();
-        located.peek().is_none() || located.any(|(_, object)| self.is_meant_for(object, country))
-    }
+    /// The clusters that the clients in each country got then.
+    placed: BTreeSet<(&'static str, usize)>,
+    /// The targets that have been published with target health since before the name may have been frozen.
+    evaluated: BTreeSet<Target>,
+    /// The number of objects then, if all were healthy and their annotations were in force.
+    steady_objects: Option<usize>,
 }
 
 /// The exceptions, each with the sentence of the manual that allows it.
@@ -136,10 +82,10 @@ impl Judge {
     }
 
     /// annotations.md: "A frozen name keeps its records, so edits of its annotations have no effect."
-    /// A drained primary counts while it is published, because its drain may be blocked.
+    /// A primary counts while it is published: its drain may be blocked, and its set follows a new load balancer.
     fn keeps_frozen_share(&self, now: &Situation<'_>, cluster: usize) -> bool {
         let mut primaries = now.healthy().filter(|(one, object)| !now.is_standby(*one, object));
-        let has_published_primary = primaries.any(|(one, object)| self.published.contains(&(one, object.generation)));
+        let has_published_primary = primaries.any(|(one, _)| self.published.iter().any(|(other, _)| *other == one));
         now.may_be_frozen() && has_published_primary && self.active.contains(&cluster)
     }
 
@@ -148,34 +94,62 @@ impl Judge {
         now.may_be_frozen() && !now.routing(object).is_location() && self.unanswered.contains(country)
     }
 
+    /// The same sentence, for an edit of a location.
+    fn keeps_frozen_place(&self, now: &Situation<'_>, country: &'static str, cluster: usize) -> bool {
+        now.may_be_frozen() && self.placed.contains(&(country, cluster))
+    }
+
+    /// The same sentence, and fallback sets "have no `aws-health-check-id`". So only the target health that an object
+    /// had before is certain.
+    fn keeps_frozen_check(&self, now: &Situation<'_>, (cluster, object): (usize, &Object)) -> bool {
+        now.has_target_health(object) && self.evaluated.contains(&(cluster, object.generation))
+    }
+
     /// publishing.md: "Route 53 deletes a name 30 seconds after it has lost its last address."
     fn is_deleted(now: &Situation<'_>) -> bool {
         now.name.all().next().is_none()
+    }
+
+    /// The same delay applies to a location that no other includes. Until then, the other sets keep their types, and
+    /// a client whose own location has no IPv6 gets this one's.
+    fn is_deleted_location(now: &Situation<'_>, (cluster, _): Target) -> bool {
+        now.name.objects[cluster].is_none() && now.healthy().all(|(_, object)| now.routing(object).is_location())
     }
 }
 
 impl Judge {
     /// Returns the property that is broken, if one is.
-    pub(super) fn check(&mut self, name: &Name, clusters: &[Cluster], seen: &Seen) -> Result<(), String> {
-        let now = Situation { name, clusters };
-        // Rule 24 is the only one here that needs knowledge of the account.
-        if let Some(refusal) = seen.refusals.iter().find(|refusal| !refusal.contains(MISSING_CHECK)) {
+    pub(super) fn check(&mut self, now: &Situation<'_>, seen: &Seen) -> Result<(), String> {
+        // Only Route 53 knows the account's health checks, and what another writer has just added.
+        let is_unforeseeable =
+            |refusal: &str| refusal.contains(MISSING_CHECK) || now.name.has_foreign_record && refusal.contains("CNAME");
+        if let Some(refusal) = seen.refusals.iter().find(|refusal| !is_unforeseeable(refusal)) {
             return Err(format!("ACCEPTED is broken: {refusal}"));
         }
         for ((country, _), answers) in CLIENTS.into_iter().zip(&seen.answers) {
-            let is_failed = answers.may_get_nothing || answers.ipv4.union(&answers.ipv6).any(|one| now.is_dead(*one));
+            let ipv6 = answers.ipv6.iter().filter(|target| !Self::is_deleted_location(now, **target));
+            let is_failed = answers.may_get_nothing || answers.ipv4.iter().chain(ipv6).any(|one| now.is_dead(*one));
             let broken = |property| Err(format!("{property} is broken in {country}: {answers:?}"));
-            if is_failed && self.expects_answer(&now, country) {
+            if is_failed && self.expects_answer(now, country)
+                || answers.may_get_nothing && self.awaits_deletion(now, country)
+            {
                 return broken("SERVED");
             }
-            if self.reaches_standby(&now, answers) {
+            if self.reaches_standby(now, answers) || self.stays_on_standbys(now, seen) {
                 return broken("STANDBY");
             }
-            if is_failed && now.counts(country) && !seen.has_error && !Self::is_deleted(&now) {
+            if is_failed && now.counts(country) && !seen.has_error && !Self::is_deleted(now) {
                 return broken("TOLD");
             }
+            let is_delayed = seen.published.iter().any(|target| Self::is_deleted_location(now, *target));
+            if !is_delayed && answers.unattended.iter().any(|(failed, after)| self.needs_mcdns(now, *failed, after)) {
+                return broken("UNATTENDED");
+            }
+            if self.is_misplaced(now, country, answers) {
+                return broken("PLACED");
+            }
         }
-        self.remember(seen);
+        self.remember(now, seen);
         Ok(())
     }
 
@@ -191,7 +165,67 @@ impl Judge {
         now.primaries().next().is_some() && standbys.any(|(cluster, _)| !self.keeps_frozen_share(now, *cluster))
     }
 
-    fn remember(&mut self, seen: &Seen) {
+    /// Whether a primary has returned, and only standbys are published.
+    fn stays_on_standbys(&self, now: &Situation<'_>, seen: &Seen) -> bool {
+        let primaries = now.primaries().filter(|one| !one.1.has_typo() && !self.waits_for_its_kind(now, *one));
+        let mut primaries = primaries.map(|(cluster, object)| (cluster, object.generation));
+        !seen.published.is_empty()
+            && seen.has_only_standbys
+            && primaries.any(|target| !seen.published.contains(&target))
+    }
+
+    /// Whether an object has just been deleted, and the clients in a country had an answer until then.
+    fn awaits_deletion(&self, now: &Situation<'_>, country: &str) -> bool {
+        self.steady_objects > Some(now.name.all().count()) && !self.unanswered.contains(country)
+    }
+
+    /// Whether a client stays on a failed load balancer that Route 53 could have taken it from.
+    fn needs_mcdns(&self, now: &Situation<'_>, failed: Target, after: &Unattended) -> bool {
+        let (cluster, _) = failed;
+        let Some(object) = now.name.objects[cluster].filter(|_| !now.is_dead(failed)) else { return false };
+        let standbys = now.standbys_of(cluster);
+        let (is_checked, has_standby) = if now.may_be_frozen() {
+            let has_standby =
+                !now.kinds_differ() && standbys.iter().any(|standby| self.keeps_frozen_check(now, *standby));
+            (self.keeps_frozen_check(now, (cluster, &object)), has_standby)
+        } else {
+            (now.is_checked(&object), !standbys.is_empty())
+        };
+        let has_moved = !after.ipv4.is_empty() && !after.ipv4.contains(&failed);
+        is_checked && (after.has_other_set || has_standby) && !has_moved
+    }
+
+    /// Whether a client gets an object whose location excludes it, while one that includes it is healthy.
+    fn is_misplaced(&self, now: &Situation<'_>, country: &'static str, answers: &Answers) -> bool {
+        let excludes = |(cluster, _): &Target| {
+            let object = now.name.objects[*cluster].filter(|object| !object.has_typo());
+            object.is_some_and(|object| !now.is_meant_for(&object, country))
+                && !self.keeps_frozen_place(now, country, *cluster)
+        };
+        let mut including = now.primaries().filter(|(_, object)| now.is_meant_for(object, country));
+        answers.ipv4.union(&answers.ipv6).any(excludes) && including.any(|object| !self.waits_for_its_kind(now, object))
+    }
+
+    fn remember(&mut self, now: &Situation<'_>, seen: &Seen) {
+        let evaluated = now.name.all().filter(|(cluster, object)| {
+            if now.may_be_frozen() {
+                self.keeps_frozen_check(now, (*cluster, object))
+            } else {
+                now.has_target_health(object)
+            }
+        });
+        let evaluated = evaluated.map(|(cluster, object)| (cluster, object.generation));
+        self.evaluated = evaluated.filter(|target| seen.published.contains(target)).collect();
+        let count = now.name.all().count();
+        let is_steady = now.primaries().count() == count && seen.published.len() == count && !now.may_be_frozen();
+        // publishing.md: "unless another set gets a new target". A written target does when the last address leaves.
+        let has_shape = |test: fn(Shape) -> bool| now.name.all().any(|(_, object)| test(object.shape));
+        let is_resolved = has_shape(Shape::is_written_target) && has_shape(Shape::is_address);
+        self.steady_objects = (is_steady && !is_resolved).then_some(count);
+        self.placed.clear();
+        for ((country, _), answers) in CLIENTS.into_iter().zip(&seen.answers) {
+            self.placed.extend(answers.ipv4.union(&answers.ipv6).map(|(cluster, _)| (country, *cluster)));
+        }
         let answering = seen.answers.iter().flat_map(|answers| answers.ipv4.union(&answers.ipv6));
         self.active = answering.map(|(cluster, _)| *cluster).collect();
         let unanswered = CLIENTS.into_iter().zip(&seen.answers).filter(|(_, answers)| answers.may_get_nothing);

@@ -28,8 +28,9 @@ use tempfile::TempDir;
 
 use super::{
     manifests::{self, LoadBalancer, host_name},
-    model::{CHECK, CLUSTERS, Cluster, Edit, Event, Name, Setup},
-    oracle::{Answers, CLIENTS, Seen, Target},
+    model::{CHECKS, CLUSTERS, Cluster, Edit, Event, Name, Setup},
+    oracle::{Answers, CLIENTS, Seen, Unattended},
+    situation::{Situation, Target},
 };
 use crate::fixture::{APEX, Fixture, Writer, name};
 
@@ -37,10 +38,12 @@ use crate::fixture::{APEX, Fixture, Writer, name};
 const MAX_PASSES: usize = 8;
 
 pub(super) struct World {
-    pub names: Vec<Name>,
-    pub clusters: [Cluster; 3],
+    names: Vec<Name>,
+    clusters: [Cluster; 3],
     fixture: Fixture,
     setup: Setup,
+    /// False once Route 53 has refused calls for health checks.
+    can_create_checks: bool,
     root: TempDir,
     server: Server,
     now: Timestamp,
@@ -72,7 +75,10 @@ impl Server {
             geolocated_zones: [name(APEX)].into(),
             ..mcdns_engine::Setup::default()
         });
-        let settings = json!({"managedHealthChecks": setup.has_managed_checks, "evaluateTargetHealth": setup.evaluates_target_health});
+        let mut settings = json!({"managedHealthChecks": setup.has_managed_checks});
+        if !setup.evaluates_target_health {
+            settings["evaluateTargetHealth"] = false.into();
+        }
         let writer = fixture.writer(&settings).delaying_deletions();
         let hosts = HostsFile::new(root.path().join("hosts"));
         Self { directory, hosts, engine: Arc::new(Mutex::new(engine)), writer, changed: None }
@@ -102,7 +108,9 @@ impl World {
     pub(super) async fn start(setup: Setup, names: Vec<Name>) -> Self {
         let root = tempfile::tempdir().expect("a directory");
         let fixture = Fixture::with_zone(setup.is_private);
-        fixture.service.add_health_check(CHECK);
+        for check in CHECKS {
+            fixture.service.add_health_check(check);
+        }
         fixture.service.set_health_check_quota(usize::MAX);
         let mut world = Self {
             names,
@@ -110,6 +118,7 @@ impl World {
             server: Server::new(&root, &fixture, setup),
             fixture,
             setup,
+            can_create_checks: true,
             root,
             now: Timestamp(1_800_000_000_000),
             targets: HashMap::new(),
@@ -139,12 +148,24 @@ impl World {
                 self.write("host/federation.yaml", Some(manifests::federation(&self.clusters)));
             }
             Event::Drain(cluster, is_drained) => self.clusters[cluster].is_drained = is_drained,
+            Event::Unreachable(cluster, is_unreachable) => {
+                self.clusters[cluster].is_unreachable = is_unreachable;
+                self.write("host/federation.yaml", Some(manifests::federation(&self.clusters)));
+            }
+            Event::OnlyRecordChanges(is_on) => {
+                self.can_create_checks &= !is_on;
+                self.fixture.service.accept_only_record_changes(is_on);
+            }
             Event::Restart => self.server = Server::new(&self.root, &self.fixture, self.setup),
             Event::Wait(seconds) => self.now = self.now.plus_seconds(seconds),
         }
         for (index, edit) in edits.into_iter().enumerate() {
             let before = self.names[index].objects;
-            self.names[index].apply(&edit);
+            if matches!(edit, Edit::AddForeignRecord) {
+                self.add_foreign_record(index);
+            } else {
+                self.names[index].apply(&edit);
+            }
             for (cluster, object) in before.iter().enumerate() {
                 if *object != self.names[index].objects[cluster] {
                     self.write_object(index, cluster);
@@ -152,6 +173,16 @@ impl World {
             }
         }
         self.settle().await;
+    }
+
+    /// Adds a CAA record as another writer, unless the name is a CNAME.
+    fn add_foreign_record(&mut self, index: usize) {
+        if self.sets_by_name()[index].iter().any(|set| set.kind == "CNAME") {
+            return;
+        }
+        let record = RecordSet::new(&host_name(index), "CAA", 300, &[r#"0 issue "amazon.com""#]);
+        self.fixture.service.put_foreign(&self.fixture.zone, record);
+        self.names[index].apply(&Edit::AddForeignRecord);
     }
 
     /// Writes a file, or removes it.
@@ -178,7 +209,8 @@ impl World {
             self.targets.extend(addresses.into_iter().chain(host).map(|text| (text, target)));
         }
         let path = format!("members/{}/web{index}.yaml", CLUSTERS[cluster].0);
-        self.write(&path, object.map(|object| manifests::service(index, cluster, &object)));
+        let is_ingress = self.names[index].has_ingresses;
+        self.write(&path, object.map(|object| manifests::workload(index, cluster, &object, is_ingress)));
     }
 
     /// Returns the addresses and host names that fail a health check.
@@ -276,18 +308,38 @@ impl World {
         self.server.engine().inspect().problems()
     }
 
+    pub(super) fn situation(&self, index: usize) -> Situation<'_> {
+        let Self { setup, can_create_checks, .. } = *self;
+        Situation { setup, name: &self.names[index], clusters: &self.clusters, can_create_checks }
+    }
+
     /// Resolves each name for each client.
     pub(super) fn observe(&self) -> Vec<Seen> {
         let failing = self.failing();
         let failing = self.fixture.service.failing_checks(&failing.iter().map(String::as_str).collect::<Vec<_>>());
         let errors = self.names_with_errors();
+        let mut checks = BTreeMap::<Target, Vec<String>>::new();
+        for (id, check) in self.fixture.service.health_checks() {
+            let targets = check.config.values().filter_map(|value| self.target(value));
+            targets.for_each(|(target, _)| checks.entry(target).or_default().push(id.clone()));
+        }
         let observe = |(index, sets): (usize, &Vec<RecordSet>)| {
             let host = host_name(index);
-            let values =
-                sets.iter().flat_map(|set| set.values.iter().chain(set.alias.as_ref().map(|alias| &alias.name)));
+            let answers = |client| {
+                let mut answers = self.resolve(sets, &host, client, &failing);
+                let unattended = |target: &Target| (*target, self.unattended(sets, &host, client, *target, &checks));
+                answers.unattended = answers.ipv4.iter().map(unattended).collect();
+                answers
+            };
             Seen {
-                answers: CLIENTS.iter().map(|client| self.resolve(sets, &host, *client, &failing)).collect(),
-                published: values.filter_map(|value| self.target(value)).map(|(target, _)| target).collect(),
+                answers: CLIENTS.into_iter().map(answers).collect(),
+                has_only_standbys: sets.iter().all(is_standby),
+                published: sets
+                    .iter()
+                    .flat_map(values)
+                    .filter_map(|value| self.target(value))
+                    .map(|(target, _)| target)
+                    .collect(),
                 refusals: self.refusals.get(&name(&host)).cloned().unwrap_or_default(),
                 has_error: errors.contains(&index),
             }
@@ -318,7 +370,7 @@ impl World {
         let mut all = vec![Vec::new(); self.names.len()];
         for set in self.fixture.service.records(&self.fixture.zone) {
             let index = set.name.split('.').find_map(|label| label.strip_prefix("web")?.parse::<usize>().ok());
-            if let Some(index) = index.filter(|_| set.kind != "TXT") {
+            if let Some(index) = index.filter(|_| !["TXT", "CAA"].contains(&&*set.kind)) {
                 all[index].push(set);
             }
         }
@@ -342,6 +394,28 @@ impl World {
             ipv4: ask("A").flat_map(targets).map(|(target, _)| target).collect(),
             may_get_nothing: ask("A").any(|answer| answer.is_empty()),
             ipv6: ask("AAAA").flat_map(targets).filter_map(|(target, has_ipv6)| has_ipv6.then_some(target)).collect(),
+            unattended: BTreeMap::new(),
+        }
+    }
+
+    /// Resolves a name as if mcdns had stopped, and only one load balancer failed. `checks` are the managed ones.
+    fn unattended(
+        &self,
+        sets: &[RecordSet],
+        host: &str,
+        client: (&str, &str),
+        failed: Target,
+        checks: &BTreeMap<Target, Vec<String>>,
+    ) -> Unattended {
+        let is_failed = |value: &&String| self.target(value).is_some_and(|(target, _)| target == failed);
+        let mut failing: Vec<_> = sets.iter().flat_map(values).filter(is_failed).cloned().collect();
+        failing.extend(checks.get(&failed).into_iter().flatten().cloned());
+        failing.push(CHECKS[failed.0].to_owned());
+        let mut others = sets.to_vec();
+        others.retain(|set| !values(set).any(|value| is_failed(&value)));
+        Unattended {
+            ipv4: self.resolve(sets, host, client, &failing).ipv4,
+            has_other_set: !self.resolve(&others, host, client, &[]).ipv4.is_empty(),
         }
     }
 
@@ -363,5 +437,18 @@ impl World {
         let findings = self.notices().into_iter().map(|notice| notice.finding).chain(self.problems());
         let findings = findings.map(|finding| finding.to_string()).filter(|text| text.contains(&host_name(index)));
         sets.chain(findings).collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// Returns the addresses or the host name of a set.
+fn values(set: &RecordSet) -> impl Iterator<Item = &String> {
+    set.values.iter().chain(set.alias.as_ref().map(|alias| &alias.name))
+}
+
+fn is_standby(set: &RecordSet) -> bool {
+    match &set.routing {
+        Some(Routing::Weight(weight)) => *weight == 0,
+        Some(Routing::Failover(role)) => role == "SECONDARY",
+        _ => false,
     }
 }

@@ -1,0 +1,166 @@
+//! The state of a name, in the terms of the manual.
+
+use std::collections::BTreeSet;
+
+use support::route53::continent_of;
+
+use super::model::{Cluster, Extra, Name, Object, Routing, Setup, Shape, Steering};
+
+/// A load balancer: the index of its cluster, and its generation.
+pub(super) type Target = (usize, u8);
+
+pub(super) struct Situation<'a> {
+    pub setup: Setup,
+    pub name: &'a Name,
+    pub clusters: &'a [Cluster],
+    /// False once Route 53 has refused calls for health checks.
+    pub can_create_checks: bool,
+}
+
+impl Situation<'_> {
+    /// "With any other field, the policy *steers* the name, and the annotations for Route 53 have no effect."
+    pub(super) fn routing(&self, object: &Object) -> Routing {
+        if self.follows_annotations() { object.routing } else { Routing::None }
+    }
+
+    pub(super) fn follows_annotations(&self) -> bool {
+        self.name.policy.is_none_or(|steering| steering == Steering::None)
+    }
+
+    /// Whether an object serves the clients that get it.
+    fn works(&self, cluster: usize, object: &Object) -> bool {
+        let is_ready = object.is_ready || object.extra == Extra::MayIdle;
+        is_ready && (object.passes || !self.name.has_check) && !self.clusters[cluster].is_cordoned
+    }
+
+    /// Whether mcdns knows that an object works.
+    pub(super) fn is_healthy(&self, cluster: usize, object: &Object) -> bool {
+        self.works(cluster, object) && (self.name.has_check || !self.clusters[cluster].is_unreachable)
+    }
+
+    pub(super) fn healthy(&self) -> impl Iterator<Item = (usize, &Object)> + Clone {
+        self.name.all().filter(|(cluster, object)| self.is_healthy(*cluster, object))
+    }
+
+    pub(super) fn is_dead(&self, (cluster, generation): Target) -> bool {
+        self.name.objects[cluster].is_none_or(|one| one.generation != generation || !self.works(cluster, &one))
+    }
+
+    /// Whether an object asks for the clients in a country.
+    pub(super) fn is_meant_for(&self, object: &Object, country: &str) -> bool {
+        match self.routing(object) {
+            Routing::Country(code) => !object.has_typo() && (code == "*" || code == country),
+            Routing::Continent(code) => !object.has_typo() && continent_of(country) == Some(code),
+            _ => true,
+        }
+    }
+
+    /// "A standby has the weight 0 or `SECONDARY`."
+    pub(super) fn is_standby(&self, cluster: usize, object: &Object) -> bool {
+        let is_annotated =
+            matches!(self.routing(object), Routing::Weight(0) | Routing::Secondary) && !object.has_typo();
+        is_annotated || self.name.policy == Some(Steering::Weights) && cluster == 2
+    }
+
+    /// The healthy objects that are no standby, and are not drained.
+    pub(super) fn primaries(&self) -> impl Iterator<Item = (usize, &Object)> {
+        self.healthy()
+            .filter(|(cluster, object)| !self.is_standby(*cluster, object) && !self.clusters[*cluster].is_drained)
+    }
+
+    pub(super) fn kinds_differ(&self) -> bool {
+        self.name.all().map(|(_, object)| self.routing(object).kind()).collect::<BTreeSet<_>>().len() > 1
+    }
+
+    pub(super) fn has_mistake(&self) -> bool {
+        let is_wrong = |object: &Object| object.has_typo() || object.extra == Extra::MissingCheck;
+        self.follows_annotations() && self.name.all().any(|(_, object)| is_wrong(object))
+    }
+
+    pub(super) fn may_be_frozen(&self) -> bool {
+        self.has_mistake() || self.kinds_differ()
+    }
+
+    /// Whether `status` speaks for the clients in a country: they are in a declared location, or the name has none.
+    pub(super) fn counts(&self, country: &str) -> bool {
+        let mut located = self.name.all().filter(|(_, object)| self.routing(object).is_location()).peekable();
+        located.peek().is_none() || located.any(|(_, object)| self.is_meant_for(object, country))
+    }
+}
+
+/// What Route 53 can do by itself.
+impl Situation<'_> {
+    /// Whether the annotations or the policy let Route 53 check an object's load balancer.
+    pub(super) fn is_checked(&self, object: &Object) -> bool {
+        let has_own_check = self.routing(object) != Routing::None && object.extra == Extra::Check;
+        has_own_check || self.has_target_health(object) || self.has_managed_checks()
+    }
+
+    /// Whether an object becomes an alias that evaluates its target's health.
+    pub(super) fn has_target_health(&self, object: &Object) -> bool {
+        let is_turned_off =
+            object.extra == Extra::MayIdle || self.follows_annotations() && object.extra == Extra::CapitalFalse;
+        self.setup.evaluates_target_health && !is_turned_off && self.is_alias(object)
+    }
+
+    /// route53.md: mcdns "resolves other host names, and those mixed with addresses". Routed sets are CNAMEs or none is,
+    /// and a multivalue set has addresses.
+    fn is_alias(&self, object: &Object) -> bool {
+        let mut shapes = self.name.all().map(|(_, other)| other.shape);
+        match self.routing(object) {
+            Routing::None => shapes.all(Shape::is_aws_load_balancer),
+            Routing::Multivalue => false,
+            _ => object.shape.is_aws_load_balancer() && !shapes.any(Shape::is_written_target),
+        }
+    }
+
+    /// route53.md: a name has none if "it follows annotations for Route 53, or is a CNAME to a written target", "until
+    /// AWS has created the checks", or with "a last tier that lacks the IPv6 of an earlier one".
+    fn has_managed_checks(&self) -> bool {
+        let is_annotated = |object: &Object| {
+            let has_property = !matches!(object.extra, Extra::None | Extra::Typo | Extra::MayIdle);
+            self.follows_annotations() && (object.routing != Routing::None || has_property)
+        };
+        self.setup.has_managed_checks
+            && self.can_create_checks
+            && self.name.has_check
+            && !self.name.all().any(|(_, object)| is_annotated(object) || object.shape.is_written_target())
+            && !self.has_standby_without_ipv6()
+    }
+
+    fn has_standby_without_ipv6(&self) -> bool {
+        let mut standbys = self.name.all().filter(|(cluster, object)| self.ranks_last(*cluster, object));
+        self.name.all().any(|(_, object)| object.shape.has_ipv6())
+            && standbys.any(|(_, object)| !object.shape.has_ipv6())
+    }
+
+    /// Whether an object is a standby, or in the second tier.
+    fn ranks_last(&self, cluster: usize, object: &Object) -> bool {
+        self.is_standby(cluster, object) || self.name.policy == Some(Steering::Tiers) && cluster > 0
+    }
+
+    /// Returns the standbys of the object in a cluster of which Route 53 must have one: "The last standby keeps its sets
+    /// if Route 53 checks them, or if mcdns merely cannot reach its cluster. A cordon or a drain still removes them."
+    pub(super) fn standbys_of(&self, primary: usize) -> Vec<(usize, &Object)> {
+        if self.name.objects[primary].is_none_or(|object| self.ranks_last(primary, &object))
+            || !self.has_failover_sets()
+        {
+            return Vec::new();
+        }
+        let is_kept = |(cluster, object): &(usize, &Object)| {
+            let is_taken_out = self.clusters[*cluster].is_cordoned || self.clusters[*cluster].is_drained;
+            !is_taken_out
+                && self.ranks_last(*cluster, object)
+                && (self.works(*cluster, object) || self.is_checked(object))
+        };
+        self.name.all().filter(is_kept).collect()
+    }
+
+    /// route53.md: a policy has failover sets with managed checks, or if all its earlier tiers report their health.
+    fn has_failover_sets(&self) -> bool {
+        let mut first = self.name.all().filter(|(cluster, object)| !self.ranks_last(*cluster, object));
+        self.follows_annotations()
+            || self.has_managed_checks()
+            || first.all(|(_, object)| self.has_target_health(object)) && !self.has_standby_without_ipv6()
+    }
+}
