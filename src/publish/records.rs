@@ -1,6 +1,6 @@
 //! Shared helpers that inspect record sets and changes.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{collections::BTreeSet, net::IpAddr, slice};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, rdata_target};
 use mcdns_engine::FALLBACK_PREFIX;
@@ -54,7 +54,7 @@ pub(crate) fn address_rdata(targets: &[ClusterTarget]) -> SortedSet<Vec<u8>> {
 
 /// The RDATA under which a load balancer may be published: its host name and its addresses.
 pub(crate) fn possible_rdata(target: &ClusterTarget) -> SortedSet<Vec<u8>> {
-    let mut possible_rdata = address_rdata(std::slice::from_ref(target));
+    let mut possible_rdata = address_rdata(slice::from_ref(target));
     possible_rdata.extend(target_rdata(&target.target));
     possible_rdata
 }
@@ -121,24 +121,25 @@ pub(crate) fn is_removal(change: &Change) -> bool {
     change.after().is_none() || removes_last_address(change)
 }
 
-/// Whether a change removes sets whose clients no remaining set includes, and at most changes the types of the others. A
-/// change that does more may be a failover, which must not wait.
+/// Whether a change removes sets whose clients no remaining set includes, and leaves the routing and the targets of the
+/// others alone. A change that does more, or a change of fallback sets, may be a failover, which must not wait.
 pub(crate) fn only_removes_locations(change: &Change) -> bool {
     let Some((before, after)) = change.before().map(|before| &before.group).zip(change.after()) else { return false };
-    let has_identifier =
-        |group: &Group, set: &RecordSet| group.sets().iter().any(|own| own.identifier == set.identifier);
-    let is_kept = |set: &RecordSet| {
-        let earlier = before.set(set.record_type, set.identifier.as_deref());
-        earlier.map_or_else(|| has_identifier(before, set), |earlier| earlier == set)
+    // The type of a set may change with the removal, as from a CNAME to an alias.
+    let is_same = |old: &RecordSet, new: &RecordSet| {
+        old.identifier == new.identifier
+            && old.routing_properties().eq(new.routing_properties())
+            && published_rdata(slice::from_ref(old)) == published_rdata(slice::from_ref(new))
     };
     let is_covered = |removed: &RecordSet| {
         let mut remaining = after.sets().iter().filter(|set| answers_address_queries(set));
         remaining.any(|set| SetClients::of(&set.properties).includes(SetClients::of(&removed.properties)))
     };
-    let mut removed = before.sets().iter().filter(|set| !has_identifier(after, set)).peekable();
+    let is_removed = |old: &&RecordSet| after.sets().iter().all(|new| new.identifier != old.identifier);
+    let mut removed = before.sets().iter().filter(is_removed).peekable();
     removed.peek().is_some()
-        && removed.all(|set| answers_address_queries(set) && !is_covered(set))
-        && after.sets().iter().all(is_kept)
+        && removed.all(|set| answers_address_queries(set) && !is_fallback(set) && !is_covered(set))
+        && after.sets().iter().all(|new| before.sets().iter().any(|old| is_same(old, new)))
 }
 
 /// Whether a name answers address queries before a change, but not after it.
