@@ -72,6 +72,6 @@ fn fails_over_by_itself(publisher: &dyn Publisher, apex: &OwnerName, group: &Gro
         let clients = SetClients::of(&set.properties);
         sets.iter().any(|other| other.content != set.content && SetClients::of(&other.properties).includes(clients))
     };
-    !sets.is_empty()
-        && sets.iter().filter(|set| has_traffic(set)).all(|set| publisher.monitors(set) && has_substitute(set))
+    let mut serving = sets.iter().filter(|set| has_traffic(set)).peekable();
+    serving.peek().is_some() && serving.all(|set| publisher.monitors(set) && has_substitute(set))
 }

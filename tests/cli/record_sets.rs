@@ -122,6 +122,10 @@ fn explain_says_who_fails_a_name_over() {
 
     stage.put_with("ohio-1", "blue", "52.0.0.1", &[["aws-failover", "PRIMARY"], ["aws-health-check-id", CHECK]]);
     until_prints(&program, "explain blog.example.com", "Route 53 fails the name over by itself");
+
+    stage.set_ready("ohio-1", "blue", false);
+    until_equal("only the standby is left", &vec!["green".to_owned()], || stage.identifiers());
+    until_prints(&program, "explain blog.example.com", "only a running mcdns fails the name over");
 }
 
 #[test]
