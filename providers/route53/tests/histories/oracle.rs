@@ -218,7 +218,7 @@ impl Judge {
         self.evaluated = evaluated.filter(|target| seen.published.contains(target)).collect();
         let count = now.name.all().count();
         let is_steady = now.primaries().count() == count && seen.published.len() == count && !now.may_be_frozen();
-        // publishing.md: "unless another set gets a new target". A written target does when the last address leaves.
+        // publishing.md: "at once if another set gets a new target". A written target does when the last address leaves.
         let has_shape = |test: fn(Shape) -> bool| now.name.all().any(|(_, object)| test(object.shape));
         let is_resolved = has_shape(Shape::is_written_target) && has_shape(Shape::is_address);
         self.steady_objects = (is_steady && !is_resolved).then_some(count);

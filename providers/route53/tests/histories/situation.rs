@@ -139,8 +139,8 @@ impl Situation<'_> {
         self.is_standby(cluster, object) || self.name.policy == Some(Steering::Tiers) && cluster > 0
     }
 
-    /// Returns the standbys of the object in a cluster of which Route 53 must have one: "The last standby keeps its sets
-    /// if Route 53 checks them, or if mcdns merely cannot reach its cluster. A cordon or a drain still removes them."
+    /// Returns the standbys of the object in a cluster of which Route 53 must have one: "one keeps its sets if Route 53
+    /// checks them, or if mcdns merely cannot reach its cluster. A cordon or a drain still removes them".
     pub(super) fn standbys_of(&self, primary: usize) -> Vec<(usize, &Object)> {
         if self.name.objects[primary].is_none_or(|object| self.ranks_last(primary, &object))
             || !self.has_failover_sets()
