@@ -10,6 +10,11 @@ const HELD: &str = "held-a.shop.galactic.svc.example.com";
 #[test]
 fn the_state_alone_gives_the_same_answers() {
     let (fixture, _nacos) = without_sources();
+    // The two held Services in c3 keep their answers. Unlike in that release, they do not count as healthy.
+    let mut api = fixture.api();
+    api["clusters"][2]["recordsDown"] = 2.into();
+    api["clusters"][2]["status"] = "Degraded".into();
+    fs::write(fixture.directory.join("api.json"), api.to_string()).expect("written");
     fixture.assert_opens_whole();
 }
 

@@ -279,10 +279,13 @@ fn a_pod_that_is_being_deleted_is_tried_last_even_if_it_leads() {
     }
     // No kubelet confirms the deletion, so the Pod stays Running and Ready.
     world.host().delete(e2e::controllers::POD, &pod("leader"));
-    for command in ["status -n blog", "names", "release"] {
+    for command in ["names", "release"] {
         run(0, &kubeconfig, command);
         assert_eq!(kubelet.take_requested(), [pod("new")], "{command}");
     }
+    // `status` then asks the other replicas for their local requests.
+    run(0, &kubeconfig, "status -n blog");
+    assert_eq!(kubelet.take_requested(), ["new", "leader"].map(pod));
     kubelet.refuse(&pod("new"));
     run(0, &kubeconfig, "release");
     assert_eq!(kubelet.take_requested(), ["new", "leader"].map(pod));

@@ -133,7 +133,7 @@ pub(super) const ROWS: &[Row] = &[
         is_slow: false,
         cause: |site| site.set_sources(&[]),
         cure: |site| {
-            site.terminal.status("discovery is off").says("set sources.discovery.from again");
+            site.terminal.status("discovery is off").says("restore the setting, such as sources.discovery.from");
             site.until_served(WEB, &[OHIO, TOKYO]);
             assert!(!site.terminal.output("mcdns status").contains("token"));
             site.set_sources(&["labels"]);
