@@ -135,8 +135,7 @@ pub(crate) fn only_removes_locations(change: &Change) -> bool {
         let mut remaining = after.sets().iter().filter(|set| answers_address_queries(set));
         remaining.any(|set| SetClients::of(&set.properties).includes(SetClients::of(&removed.properties)))
     };
-    let is_removed = |old: &&RecordSet| after.sets().iter().all(|new| new.identifier != old.identifier);
-    let mut removed = before.sets().iter().filter(is_removed).peekable();
+    let mut removed = before.sets().iter().filter(|old| !after.sets().iter().any(|new| is_same(old, new))).peekable();
     removed.peek().is_some()
         && removed.all(|set| answers_address_queries(set) && !is_fallback(set) && !is_covered(set))
         && after.sets().iter().all(|new| before.sets().iter().any(|old| is_same(old, new)))

@@ -113,7 +113,10 @@ impl Judge {
     /// The same delay applies to a location that no other includes. Until then, the other sets keep their types, and
     /// a client whose own location has no IPv6 gets this one's.
     fn is_deleted_location(now: &Situation<'_>, (cluster, _): Target) -> bool {
-        now.name.objects[cluster].is_none() && now.healthy().all(|(_, object)| now.routing(object).is_location())
+        // Of two objects with the same location, one loses its set.
+        let is_duplicate = |object: Object| now.name.all().filter(|(_, one)| one.routing == object.routing).count() > 1;
+        now.name.objects[cluster].is_none_or(is_duplicate)
+            && now.healthy().all(|(_, object)| now.routing(object).is_location())
     }
 }
 
@@ -203,7 +206,8 @@ impl Judge {
                 && !self.keeps_frozen_place(now, country, *cluster)
         };
         let mut including = now.primaries().filter(|(_, object)| now.is_meant_for(object, country));
-        answers.ipv4.union(&answers.ipv6).any(excludes) && including.any(|object| !self.waits_for_its_kind(now, object))
+        let ipv6 = answers.ipv6.iter().filter(|target| !Self::is_deleted_location(now, **target));
+        answers.ipv4.iter().chain(ipv6).any(excludes) && including.any(|object| !self.waits_for_its_kind(now, object))
     }
 
     fn remember(&mut self, now: &Situation<'_>, seen: &Seen) {
