@@ -77,8 +77,9 @@ impl<'a> AnnotatedName<'a> {
         }
         match error {
             Some(_) if self.published.is_empty() => None,
+            // A refused change is tried again, so it must be one that loses no clients.
+            None | Some(Obstacle::Refused(_)) if self.would_lose_clients() => Some((Obstacle::KindsDiffer, remedy())),
             Some(error) => Some((error, remedy())),
-            None if self.would_lose_clients() => Some((Obstacle::KindsDiffer, remedy())),
             None if self.has_differing_records() && !self.needs_fallback() => {
                 Some((Obstacle::KindsDiffer, Remedy::Freeze))
             }

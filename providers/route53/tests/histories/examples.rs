@@ -363,3 +363,15 @@ async fn a_new_load_balancer_does_not_wait_for_a_deleted_location() {
     world.edit(Edit::NewLoadBalancer(1, Shape::AwsHost)).await;
     assert_eq!(world.observe()[0].published, [(1, 1)].into());
 }
+
+#[tokio::test]
+async fn a_refused_change_is_not_tried_again_once_it_would_lose_clients() {
+    let objects = [(Shape::AwsHost, Routing::Continent("EU")), (Shape::Address, Routing::Country("TR"))];
+    let mut world = World::start(SETUP, vec![name_of(&objects)]).await;
+    world.pass(Event::Drain(1, true)).await;
+    world.edit(Edit::Annotate(0, Extra::MissingCheck)).await;
+    world.pass(Event::Drain(1, false)).await;
+    world.pass(Event::Drain(0, true)).await;
+    world.edit(Edit::Route(0, Routing::Primary)).await;
+    assert_eq!(world.clusters_for("DE")[0], "b");
+}
