@@ -154,7 +154,8 @@ impl<'a> AnnotatedName<'a> {
                 continue;
             }
             let current = self.annotations.sets.iter().find(|set| set.routing.set_identifier == *identifier)?;
-            if !current.is_healthy && !(current.outage.is_some() && is_standby(&published.properties)) {
+            let is_last_standby = current.outage.is_some() && is_standby(&published.properties);
+            if !current.is_healthy && !is_last_standby {
                 return None;
             }
             let mut routing = Routing { set_identifier: identifier.clone(), properties: published.properties.clone() };
