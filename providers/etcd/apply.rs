@@ -163,7 +163,7 @@ impl Etcd {
                     has_new_lease = true;
                     self.leases.mark_lost();
                     match self.leases.ensure().await {
-                        Ok(_) => pending.push(writes),
+                        Ok(()) => pending.push(writes),
                         Err(error) => abort(progress, writes, error.into_publish_error()),
                     }
                 }

@@ -432,7 +432,7 @@ impl Account {
         };
         let limited = |client| {
             let response = timeout(limit, request(client));
-            async { response.await.unwrap_or_else(|elapsed| Err(SdkError::timeout_error(elapsed))) }
+            async { response.await.map_err(SdkError::timeout_error).flatten() }
         };
         self.call(urgency, attempts, limited).await
     }

@@ -235,7 +235,7 @@ impl Name {
             Edit::Create(cluster, object) => _ = self.objects[cluster].get_or_insert(object),
             Edit::Delete(cluster) => self.objects[cluster] = None,
             Edit::Ready(cluster, is_ready) => {
-                change(cluster, &|object| *object = Object { is_ready, has_pods: true, ..*object })
+                change(cluster, &|object| *object = Object { is_ready, has_pods: true, ..*object });
             }
             Edit::ScaleToZero(cluster) => {
                 change(cluster, &|object| *object = Object { is_ready: false, has_pods: false, ..*object });
