@@ -154,7 +154,7 @@ impl<'a> AnnotatedName<'a> {
                 continue;
             }
             let current = self.annotations.sets.iter().find(|set| set.routing.set_identifier == *identifier)?;
-            let is_last_standby = current.outage.is_some() && is_standby(&published.properties);
+            let is_last_standby = current.outage.is_some() && self.is_behind_others(published);
             if !current.is_healthy && !is_last_standby {
                 return None;
             }
@@ -192,7 +192,12 @@ impl<'a> AnnotatedName<'a> {
             Some(Outage::Down) => self.publisher.monitors(published),
         };
         let mut targets = self.annotations.sets.iter().filter(may_stay).flat_map(|set| &set.targets);
-        is_standby(&published.properties) && targets.any(|target| is_published(target, slice::from_ref(published)))
+        self.is_behind_others(published) && targets.any(|target| is_published(target, slice::from_ref(published)))
+    }
+
+    /// Whether a published set is a standby that gets no traffic. If only standbys are published, they all get some.
+    fn is_behind_others(&self, published: &RecordSet) -> bool {
+        is_standby(&published.properties) && self.address_sets().any(|set| !is_standby(&set.properties))
     }
 
     /// Whether the targets that get mcdns's own traffic lack records, as when a primary returns. One of them is enough,

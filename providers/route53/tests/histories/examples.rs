@@ -375,3 +375,11 @@ async fn a_refused_change_is_not_tried_again_once_it_would_lose_clients() {
     world.edit(Edit::Route(0, Routing::Primary)).await;
     assert_eq!(world.clusters_for("DE")[0], "b");
 }
+
+#[tokio::test]
+async fn a_frozen_standby_that_shares_the_traffic_leaves_in_its_outage() {
+    let mut world = World::start(SETUP, vec![with_load_balancers([Routing::Weight(0); 2])]).await;
+    world.edit(Edit::Annotate(0, Extra::Typo)).await;
+    world.edit(Edit::ScaleToZero(1)).await;
+    assert_eq!(world.clusters_for("DE")[0], "a");
+}
