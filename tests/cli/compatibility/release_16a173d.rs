@@ -14,6 +14,10 @@ fn the_state_alone_gives_the_same_answers() {
     let mut api = fixture.api();
     api["clusters"][2]["recordsDown"] = 2.into();
     api["clusters"][2]["status"] = "Degraded".into();
+    for held in [13, 14] {
+        api["names"]["items"][held]["pools"][0]["down"] = true.into();
+        api["names"]["items"][held]["state"] = "Degraded".into();
+    }
     fs::write(fixture.directory.join("api.json"), api.to_string()).expect("written");
     fixture.assert_opens_whole();
 }
