@@ -382,8 +382,8 @@ impl Account {
             let page = self.call_as(need, Urgency::Background, request).await?;
             ensure_complete(page.max_items)?;
             found.extend(page.hosted_zones.iter().filter_map(hosted_zone));
-            marker = page.next_marker.filter(|_| page.is_truncated);
-            if marker.is_none() {
+            marker = page.next_marker;
+            if !page.is_truncated || marker.is_none() {
                 break;
             }
         }

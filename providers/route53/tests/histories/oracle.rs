@@ -185,7 +185,10 @@ impl Judge {
     /// Whether a client stays on a failed load balancer that Route 53 could have taken it from.
     fn needs_mcdns(&self, now: &Situation<'_>, failed: Target, after: &Unattended) -> bool {
         let (cluster, _) = failed;
-        let Some(object) = now.name.objects[cluster].filter(|_| !now.is_dead(failed)) else { return false };
+        let Some(object) = now.name.objects[cluster] else { return false };
+        if now.is_dead(failed) {
+            return false;
+        }
         let standbys = now.standbys_of(cluster);
         let (is_checked, has_standby) = if now.may_be_frozen() {
             let has_standby =

@@ -370,7 +370,9 @@ impl World {
         let mut all = vec![Vec::new(); self.names.len()];
         for set in self.fixture.service.records(&self.fixture.zone) {
             let index = set.name.split('.').find_map(|label| label.strip_prefix("web")?.parse::<usize>().ok());
-            if let Some(index) = index.filter(|_| !["TXT", "CAA"].contains(&&*set.kind)) {
+            if let Some(index) = index
+                && !["TXT", "CAA"].contains(&&*set.kind)
+            {
                 all[index].push(set);
             }
         }
