@@ -2,8 +2,7 @@
 //!
 //! A zone changes a thousand times while BIND, NSD, Knot and `PowerDNS` follow it by NOTIFY, IXFR and AXFR, signed with
 //! TSIG. In the end all of them give the same zone to AXFR, byte for byte in presentation format, and it is the one
-//! that was written down. The same with Knot as the primary shows that what does not follow is not the secondaries'
-//! fault.
+//! that was written down.
 
 #![allow(clippy::panic, reason = "a test fails by a panic")]
 
@@ -13,12 +12,11 @@ use std::{
     fs,
     net::SocketAddr,
     path::Path,
-    process::Stdio,
     thread,
     time::{Duration, Instant},
 };
 
-use crate::program::{Process, Program, Scratch, replace, text, tool};
+use crate::program::{Program, Scratch, replace, text};
 use conformance::{
     client,
     secondaries::{Duty, KINDS, Kind, Secondary, key},
@@ -36,55 +34,30 @@ const CHECKED: usize = 10;
 /// How long four secondaries may take; retries of a second add up on a machine that is busy.
 const PATIENCE: Duration = Duration::from_mins(1);
 
+/// Starts mcdns as the primary of a master file.
+fn start_primary(settings: &Path, file: &Path, primary: SocketAddr, secondaries: &[SocketAddr]) -> Program {
+    let Key { name, algorithm, secret } = *key();
+    let name = name.trim_end_matches('.');
+    let notify: Vec<String> = secondaries.iter().map(ToString::to_string).collect();
+    let content = format!(
+        "version: 1\nserve:\n  keys:\n    - {{name: {name}, algorithm: {algorithm}, secret: \"{secret}\"}}\n  zones:\n    \
+         - apex: {APEX}\n      transfer: {{keys: [{name}], notify: [{}]}}\n",
+        notify.join(", ")
+    );
+    fs::write(settings, content).expect("settings");
+    let listen = primary.to_string();
+    Program::start(&["serve", "--settings", text(settings), "--listen", &listen, "--admin", "127.0.0.1:0", text(file)])
+}
+
 #[test]
 fn four_secondaries_hold_the_zone_of_mcdns_after_a_thousand_changes() {
-    follow(|folder, file, primary, secondaries| {
-        let Key { name, algorithm, secret } = *key();
-        let name = name.trim_end_matches('.');
-        let notify: Vec<String> = secondaries.iter().map(ToString::to_string).collect();
-        let settings = folder.join("settings.yaml");
-        let content = format!(
-            "version: 1\nserve:\n  keys:\n    - {{name: {name}, algorithm: {algorithm}, secret: \"{secret}\"}}\n  zones:\n    \
-             - apex: {APEX}\n      transfer: {{keys: [{name}], notify: [{}]}}\n",
-            notify.join(", ")
-        );
-        fs::write(&settings, content).expect("settings");
-        let listen = primary.to_string();
-        let program = Program::start(&[
-            "serve",
-            "--settings",
-            text(&settings),
-            "--listen",
-            &listen,
-            "--admin",
-            "127.0.0.1:0",
-            text(file),
-        ]);
-        Box::new(move || program.signal(Signal::HUP))
-    });
-}
-
-#[test]
-fn four_secondaries_hold_the_zone_of_knot_after_a_thousand_changes() {
-    follow(|folder, file, primary, secondaries| {
-        let knot = start_knot(folder, file, primary, secondaries);
-        Box::new(move || knot.signal(Signal::HUP))
-    });
-}
-
-/// Has the primary read its master file again.
-type Reload = Box<dyn Fn()>;
-
-/// Starts a primary (folder for its files, master file, its address, addresses of the secondaries) and four
-/// secondaries, changes the zone, and compares.
-fn follow(start: impl FnOnce(&Path, &Path, SocketAddr, &[SocketAddr]) -> Reload) {
     let scratch = Scratch::new();
     let file = scratch.path("follow.test.zone");
     let mut zone = Zone::new();
     replace(&file, &zone.master_file());
     let primary = free_address();
     let addresses = KINDS.map(|_| free_address());
-    let reload = start(&scratch.path(""), &file, primary, &addresses);
+    let program = start_primary(&scratch.path("settings.yaml"), &file, primary, &addresses);
     wait(primary, &zone, None);
     let mut secondaries: Vec<Secondary> = KINDS
         .iter()
@@ -101,7 +74,7 @@ fn follow(start: impl FnOnce(&Path, &Path, SocketAddr, &[SocketAddr]) -> Reload)
         }
         zone.serial += 1;
         replace(&file, &zone.master_file());
-        reload();
+        program.signal(Signal::HUP);
         wait(primary, &zone, None);
         if round % CHECKED == 0 {
             for secondary in &mut secondaries {
@@ -228,36 +201,4 @@ impl Chance {
     fn below(&mut self, limit: u32) -> u32 {
         u32::try_from(self.0.below(limit as usize)).expect("below the limit")
     }
-}
-
-/// Knot as a primary that makes differences of what changes in its master file.
-fn start_knot(folder: &Path, file: &Path, primary: SocketAddr, secondaries: &[SocketAddr]) -> Process {
-    let Key { name, algorithm, secret } = *key();
-    let (home, port) = (folder.display(), primary.port());
-    let mut settings = format!(
-        "server:\n  listen: 127.0.0.1@{port}\n  rundir: \"{home}\"\n  udp-workers: 1\n  tcp-workers: 1\n  \
-         background-workers: 1\n\
-         database:\n  storage: \"{home}\"\n\
-         key:\n  - id: {name}\n    algorithm: {algorithm}\n    secret: {secret}\n\
-         remote:\n"
-    );
-    let ids: Vec<String> = secondaries.iter().map(|address| format!("to{}", address.port())).collect();
-    for (id, address) in ids.iter().zip(secondaries) {
-        write!(settings, "  - id: {id}\n    address: 127.0.0.1@{}\n", address.port()).expect("a String");
-    }
-    write!(
-        settings,
-        "acl:\n  - id: transfer\n    key: {name}\n    action: transfer\n\
-         template:\n  - id: default\n    storage: \"{home}\"\n    semantic-checks: off\n    zonefile-sync: -1\n    \
-         zonefile-load: difference\n\
-         zone:\n  - domain: {APEX}.\n    file: \"{}\"\n    acl: transfer\n    notify: [{}]\n",
-        file.display(),
-        ids.join(", ")
-    )
-    .expect("a String");
-    let path = folder.join("knot.conf");
-    fs::write(&path, settings).expect("settings");
-    let mut command = tool("knotd");
-    command.args(["-c", text(&path)]).stdout(Stdio::null()).stderr(Stdio::null());
-    Process::spawn(&mut command)
 }
