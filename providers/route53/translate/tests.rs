@@ -103,6 +103,12 @@ fn an_alias_has_the_zone_of_its_load_balancer_and_follows_its_health() {
         (json!({"evaluateTargetHealth": false}), TOKYO, "Z31USIVHYNEOWT", "false"),
         (json!({}), "d1.cloudfront.net", "Z2FDTNDATAQYW2", "false"),
         (json!({"aliasZones": {"elb.mars-1.amazonaws.com": "ZMARS"}}), "x.elb.mars-1.amazonaws.com", "ZMARS", "true"),
+        (
+            json!({"region": "eusc-de-east-1", "aliasZones": {"elb.eusc-de-east-1.amazonaws.eu": "ZSOVEREIGN"}}),
+            "x.elb.eusc-de-east-1.amazonaws.eu",
+            "ZSOVEREIGN",
+            "true",
+        ),
     ] {
         let settings = Settings::read(&section).expect("settings");
         let wanted = wanted("web.example.com", &[("c1", host, &["192.0.2.1"])], &[]);
