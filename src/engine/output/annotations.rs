@@ -95,7 +95,9 @@ impl ServedView<'_> {
                     is_healthy: false,
                     outage: Some(outage),
                 };
-                annotations.fallback.push(AnnotatedSet { routing, ..standby.clone() });
+                if offer.weight == 0 {
+                    annotations.fallback.push(AnnotatedSet { routing, ..standby.clone() });
+                }
                 annotations.sets.push(standby);
             }
             let set = offer.pool.set.as_ref().filter(|set| matches!(set.place(), Some(SetPlace::Location(_))));

@@ -6,7 +6,7 @@
 //! | Its cluster is cordoned, or another kind of routing is in use | leaves |
 //! | Another set has its role, region or location | leaves; the healthier set has the place, and then the older |
 //! | It is healthy, also with the weight 0 | stays |
-//! | It is a standby that is down, and no other standby is published | is offered as the last standby |
+//! | It is down, may be a standby, and no other standby is published | is offered as the last standby |
 //! | It is otherwise down or drained | leaves if a set in a better state includes its clients, and is *stranded* otherwise |
 //!
 //! mcdns's own answers do not depend on regions and locations, so only a role removes a pool from them.
@@ -114,7 +114,9 @@ pub(super) fn assign_places(families: &mut [FamilyDecision], pools: &[Pool], dra
         outcomes[candidate.index] = outcome;
     }
     if !published.iter().any(|candidate| candidate.is_standby()) {
-        for candidate in candidates.iter().filter(|candidate| candidate.is_standby()) {
+        for candidate in
+            candidates.iter().filter(|candidate| candidate.is_standby() || candidate.set.has_invalid_weight())
+        {
             if let Some(outage) = candidate.outage {
                 outcomes[candidate.index] = SetOutcome::LastStandby(outage);
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::{
     Routing,
     check::{OneLine, shorten},
-    discovery::{RoutingKind, SetClients},
+    discovery::{RoutingKind, SetClients, weight_of_set},
 };
 
 /// What distinguishes a pool at a name with routing annotations. The objects of a cluster that have no routing are a
@@ -50,6 +50,11 @@ impl PoolSet {
     /// Returns the clients that it may answer.
     pub fn clients(&self) -> SetClients<'_> {
         self.routing.as_ref().map_or(SetClients::All, |routing| SetClients::of(&routing.properties))
+    }
+
+    /// Whether its weight or failover role is invalid, so that only its published set says whether it is a standby.
+    pub fn has_invalid_weight(&self) -> bool {
+        self.routing.as_ref().is_some_and(|routing| weight_of_set(routing).is_err())
     }
 
     /// Returns its failover role, region or location.

@@ -4,10 +4,11 @@
 //! |---|---|---|
 //! | a value is invalid, or the provider refuses the sets | frozen | fallback |
 //! | the kinds of routing differ, and the deciding sets leave clients without an answer | frozen | fallback |
+//! | the last standby is down, and its weight or role is invalid | frozen | the annotations, without it |
 //! | an object that differs in its kind of routing has records, and can serve | frozen | the annotations |
 //!
 //! A *frozen* name keeps its records, except that a published set follows a new load balancer of its object. The
-//! *fallback* is sets that the engine derives from its own answer. In the last row, that would protect nothing.
+//! *fallback* is sets that the engine derives from its own answer. In the last two rows, that would protect nothing.
 //!
 //! These rules read only the desired and the published records.
 
@@ -83,8 +84,23 @@ impl<'a> AnnotatedName<'a> {
             None if self.has_differing_records() && !self.needs_fallback() => {
                 Some((Obstacle::KindsDiffer, Remedy::Freeze))
             }
-            None => None,
+            None => {
+                let obstacle = self.invalid_last_standby()?;
+                (!self.needs_fallback()).then_some((obstacle, Remedy::Freeze))
+            }
         }
+    }
+
+    /// Returns the mistake of a published last standby whose weight or role has become invalid.
+    fn invalid_last_standby(&self) -> Option<Obstacle> {
+        let standbys = self.address_sets().filter(|published| self.is_last_standby(published));
+        let identifiers: Vec<&String> = standbys.filter_map(|published| published.identifier.as_ref()).collect();
+        let mut sets = self.annotations.sets.iter().filter(|set| identifiers.contains(&&set.routing.set_identifier));
+        sets.find_map(|set| {
+            let valid = weight_of_set(&set.routing).err()?;
+            let identifier = &set.routing.set_identifier;
+            Some(Obstacle::Invalid(format!("the weight or failover role of the set {identifier:?} is not {valid}")))
+        })
     }
 
     /// Whether the provider has exactly the address sets of this group.

@@ -182,13 +182,14 @@ impl Translator<'_> {
         let refusal = self.inputs.refused.get(owner).filter(|one| requested.is_some_and(|group| one.concerns(group)));
         let obstacle = invalid_reason(&translated.omissions).map(|why| Obstacle::Invalid(why.to_owned()));
         let obstacle = obstacle.or_else(|| refusal.map(|one| Obstacle::Refused(one.words.clone())));
+        let is_acceptable = obstacle.is_none();
         let (obstacle, remedy) = annotated.remedy(obstacle)?;
 
         let is_refused = matches!(obstacle, Obstacle::Refused(_));
         let why = obstacle.to_string();
         if remedy == Remedy::Freeze {
             desired.frozen.insert(owner.clone());
-            if obstacle == Obstacle::KindsDiffer {
+            if is_acceptable || obstacle == Obstacle::KindsDiffer {
                 *translated = self.translate_with(name, |part| {
                     let has_addresses =
                         part.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);

@@ -321,6 +321,32 @@ async fn a_standby_that_is_down_leaves_if_route_53_cannot_check_it_or_another_is
     assert_eq!(world.sets(), "A:a=100 A:b=0");
 }
 
+#[rstest]
+#[tokio::test]
+async fn a_last_standby_with_a_typo_outlasts_an_outage_but_no_cordon(#[values(true, false)] is_unreachable: bool) {
+    let mut world = World::start(SETUP, vec![with_load_balancers(ROLES)]).await;
+    let healthy = world.sets();
+    world.edit(Edit::Annotate(1, Extra::Typo)).await;
+    if is_unreachable {
+        world.pass(Event::Unreachable(1, true)).await;
+    } else {
+        world.edit(Edit::ScaleToZero(1)).await;
+    }
+    world.pass(Event::Restart).await;
+    assert_eq!(world.sets(), healthy);
+    assert_eq!(world.without_mcdns(), "b");
+    world.pass(Event::Cordon(1, true)).await;
+    assert_eq!(world.without_mcdns(), "a");
+}
+
+#[tokio::test]
+async fn a_set_with_a_typo_that_was_no_standby_leaves_in_an_outage() {
+    let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(50)]).await;
+    world.edit(Edit::Annotate(1, Extra::Typo)).await;
+    world.pass(Event::Unreachable(1, true)).await;
+    assert_eq!(world.sets(), "A:a=100");
+}
+
 #[tokio::test]
 async fn a_primary_returns_although_its_standby_got_a_typo_during_the_outage() {
     let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0)]).await;
