@@ -1,9 +1,9 @@
 //! The responses of `/explain`, which says why a name has its answer, and of `/history`, which lists changes of names.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{iter::successors, net::IpAddr, sync::Arc};
 
 use axum::http::StatusCode;
-use mcdns_answer::clients::ClientMap;
+use mcdns_answer::{Snapshot, clients::ClientMap};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
 use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
@@ -58,6 +58,7 @@ pub struct ExplainedName {
 
 impl ExplainedName {
     /// Adds those of the `findings` that are about the name's workload, except those about its other host names.
+    /// Removes the hints that say the same.
     pub fn add_findings<'d>(&mut self, engine: &Engine, findings: impl Iterator<Item = &'d Finding>) {
         let owners: Vec<_> = engine.served().filter_map(|view| view.owner_of(&self.explanation.name)).collect();
         let Some(owner) = owners.last() else { return };
@@ -67,6 +68,10 @@ impl ExplainedName {
             record.is_none_or(|record| record.host().is_none() || owners.contains(&record))
         };
         self.findings = objects::describe_findings(engine, &workload, findings.filter(concerns_name));
+        let in_other_views = self.other_views.iter_mut().map(|other| &mut other.explanation);
+        for explanation in in_other_views.chain([&mut self.explanation]) {
+            explanation.hints.retain(|hint| !self.findings.contains(hint));
+        }
     }
 }
 
@@ -160,14 +165,15 @@ pub fn in_views(
     Ok(explained)
 }
 
-/// Adds the answers to the explanation (A and AAAA, unless the question has a type), and the `findings` that may be the
-/// cause.
+/// Adds the answers of `snapshot` to the explanation (A and AAAA, unless the question has a type), and the `findings`
+/// that may be the cause.
 ///
 /// With `knows_zones`, a snapshot without zones means that there are none. Otherwise the server is still waiting for
 /// them, and answers as one that is not ready.
 pub fn add_answers<'d>(
     Question { name, record_type, client }: Question<'_>,
     view: &ServedView<'_>,
+    snapshot: &Snapshot,
     clients: &Arc<ClientMap>,
     knows_zones: bool,
     explanation: Explanation,
@@ -175,7 +181,7 @@ pub fn add_answers<'d>(
 ) -> ExplainedName {
     let explanation = with_hints(name, explanation, findings);
     let types = record_type.map_or_else(|| vec![RecordType::A, RecordType::AAAA], |one| vec![one]);
-    let snapshot = &view.snapshot().clone().with_clients(clients.clone());
+    let snapshot = &snapshot.clone().with_clients(clients.clone());
     let is_ready = knows_zones || snapshot.zones().len() > 0;
     let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
     let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked, client)).collect();
@@ -206,6 +212,33 @@ pub(crate) fn parse_name(text: &str) -> Result<OwnerName> {
     text.parse().map_err(|error| ApiError::new(StatusCode::BAD_REQUEST, invalid(error)).about("name"))
 }
 
+/// Explains a name with what a running server knows besides its engine.
+pub(crate) fn at_server(state: &State, view: &ServedView<'_>, name: &OwnerName) -> Explanation {
+    let mut explanation = state.sites().explain(view, view.explain(name));
+    if let Some(apex) = skydns_zone(state, view, name) {
+        explanation.verdict = format!("{name} is answered from the SkyDNS keys of the zone {apex}");
+        if explanation.zone.as_ref() != Some(apex) {
+            explanation.zone = Some(apex.clone());
+            // The hints are about the engine's zones.
+            explanation.hints.clear();
+        }
+    }
+    explanation
+}
+
+/// Returns the SkyDNS zone that answers for a name. A zone of the engine takes precedence if it is closer to the name,
+/// or if it has the same apex and the name exists in it.
+fn skydns_zone<'s>(state: &'s State, view: &ServedView<'_>, name: &OwnerName) -> Option<&'s OwnerName> {
+    let apex = state.skydns_zones().filter(|apex| name.is_at_or_below(apex)).max_by_key(|apex| apex.label_count())?;
+    let snapshot = view.snapshot();
+    let is_shadowed = match successors(Some(name.clone()), OwnerName::parent).find(|own| snapshot.zone(own).is_some()) {
+        Some(own) if own == *apex => answer(snapshot, Condition::Ready, name, RecordType::A, None).rcode != "NXDOMAIN",
+        Some(own) => own.is_below(apex),
+        None => false,
+    };
+    if is_shadowed { None } else { Some(apex) }
+}
+
 pub(crate) async fn explain(
     admin: &Admin,
     name: &str,
@@ -215,26 +248,18 @@ pub(crate) async fn explain(
 ) -> Result<ExplainedName> {
     let name = parse_name(name)?;
     admin.require_federation("federation to explain")?;
-    // External zones are not in the snapshot of the engine.
-    let knows_zones = admin.runtime.status().knows_zones || admin.runtime.store().load().zones().len() > 0;
+    let knows_zones = admin.runtime.status().knows_zones;
     let store = Arc::clone(admin.runtime.store());
     let runtime = admin.runtime.clone();
     let explain = move |state: &State, engine: &ServedView<'_>| {
         let question = Question { name: &name, record_type, client };
-        let explanation = state.sites().explain(engine, engine.explain(&name));
+        let explanation = at_server(state, engine, &name);
         let findings = state.source_diagnostics();
-        let mut explained = add_answers(question, engine, state.clients(), knows_zones, explanation, findings);
-        explained.explanation.hints.extend(publishers::delegation_hints(runtime.publishing(), engine, &name));
-        // While a source is unread, the served snapshot answers SERVFAIL for names that the source may have. The
-        // engine's snapshot does not, so the served answer takes precedence in that case.
+        // The engine's snapshot lacks the SkyDNS zones, and denies names that an unread source may have.
         let snapshot = store.load();
-        let snapshot = views::served(&snapshot, explained.view.as_deref());
-        for answered in &mut explained.answers {
-            let served = answer(snapshot, Condition::Ready, &name, answered.asked, client);
-            if served.rcode == "SERVFAIL" {
-                *answered = served;
-            }
-        }
+        let served = views::served(&snapshot, views::name_of(engine).as_deref());
+        let mut explained = add_answers(question, engine, served, state.clients(), knows_zones, explanation, findings);
+        explained.explanation.hints.extend(publishers::delegation_hints(runtime.publishing(), engine, &name));
         if explained.answers.iter().any(|answered| answered.rcode == "SERVFAIL") {
             let hint = |part| format!("the name or its primary may come from {part}, which this server has not read");
             explained.explanation.hints.extend(state.unread().map(hint));
@@ -259,6 +284,15 @@ pub(crate) async fn explain(
 }
 
 async fn add_publishers(admin: &Admin, explained: &mut ExplainedName) -> Result<()> {
+    let name = explained.explanation.name.clone();
+    let view = explained.view.clone();
+    // Publishers do not copy SkyDNS keys.
+    let is_from_keys = admin.view(move |state| {
+        state.engine().in_view(view.as_deref()).is_some_and(|view| skydns_zone(state, &view, &name).is_some())
+    });
+    if is_from_keys.await? {
+        return Ok(());
+    }
     let has_records = explained.answers.iter().any(|answered| !answered.records.is_empty());
     if let Some(apex) =
         explained.explanation.zone.as_ref().filter(|apex| has_records || **apex == explained.explanation.name)

@@ -182,8 +182,10 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         if query.spans_views() { &index.views[..] } else { slice::from_ref(index.in_view(query.view.as_deref())?) };
     let unhealthy = admin.monitor().health.unhealthy_workloads();
     let in_state = query.workload.map(|state| admin.monitor().health.records_in(state));
-    let failing =
-        query.failing.as_deref().map(|pools| admin.monitor().health.failing_in(&pools.split(',').collect_btree()));
+    let failing = query
+        .failing
+        .as_deref()
+        .map(|pools| admin.monitor().health.failing_in(&pools.split(',').map(str::trim).collect_btree()));
     let workload_state =
         |record: &IndexedRecord| unhealthy.get(&record.key.without_host()).copied().unwrap_or(WorkloadState::Healthy);
     let is_selected = |record: &IndexedRecord| {
@@ -314,7 +316,7 @@ pub(crate) async fn detail(
     admin
         .view(move |state| {
             let engine = select_view(state.engine(), detail.view.as_deref(), None)?;
-            let mut explanation = state.sites().explain(&engine, engine.explain(&name));
+            let mut explanation = explain::at_server(state, &engine, &name);
             explanation.hints.extend(state.engine().inspect().view_hints(&name));
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name, state.clients(), client);

@@ -217,9 +217,9 @@ impl Catalog {
         }
     }
 
-    /// True if zones that compute their own answers are served.
-    pub fn has_external_zones(&self) -> bool {
-        !self.external.is_empty()
+    /// The served zones that compute their own answers.
+    pub fn external_zones(&self) -> &[Arc<dyn OtherZone>] {
+        &self.external
     }
 
     /// Ends the initial sync, also for later restarts: unknown names get NXDOMAIN instead of SERVFAIL.

@@ -26,6 +26,7 @@ use mcdns_answer::{
     clients::{ClientMap, ClientOptions, GeoTable},
 };
 use mcdns_catalog::Catalog;
+use mcdns_dns::OwnerName;
 use mcdns_engine::{DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, Update};
 use mcdns_model::{
     ClusterName, RecordId, ResourceKind, Timestamp,
@@ -229,6 +230,11 @@ impl State {
     /// The engine, with all objects and the records computed from them.
     pub fn engine(&self) -> &Engine {
         &self.engine
+    }
+
+    /// The apexes of the zones that are answered from SkyDNS keys.
+    pub fn skydns_zones(&self) -> impl Iterator<Item = &OwnerName> {
+        self.catalog.external_zones().iter().map(|zone| zone.apex())
     }
 
     /// The map from client addresses to locations.

@@ -13,6 +13,23 @@ fn command(program: &Program) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn explain_shows_the_answer_from_a_key() {
+    let etcd = Etcd::start().await;
+    etcd.put(&[("/skydns/org/example/www", r#"{"host":"192.0.2.1"}"#)]).await;
+    let program = Program::run_with(&["--skydns", &etcd.endpoint(), "--skydns-zone", "example.org"]);
+    program.until_data("www.example.org A", &["192.0.2.1"]);
+    let explain = |name| run(&["explain", name, "--admin", &program.admin.to_string()]).expect_code(0).stdout;
+
+    let verdict = "www.example.org is answered from the SkyDNS keys of the zone example.org";
+    let explained = explain("www.example.org");
+    assert!(explained.starts_with(verdict) && explained.contains(" IN A 192.0.2.1"), "{explained}");
+    assert!(!explained.contains("REFUSED") && !explained.contains("no zones"), "{explained}");
+    assert!(program.page("/ui/name?name=www.example.org").1.contains(verdict));
+    assert!(explain("other.example.org").contains("A NXDOMAIN"));
+    assert!(explain("www.example.net").contains("A REFUSED"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_that_are_meant_to_go_are_released_by_the_command_that_the_finding_names() {
     let etcd = Etcd::start().await;
     for index in 1..=12 {

@@ -65,7 +65,7 @@ pub(super) fn explain(
                     .hints
                     .extend(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));
             }
-            add_answers(question, engine, &clients, knows_zones, explanation, &loaded.diagnostics)
+            add_answers(question, engine, engine.snapshot(), &clients, knows_zones, explanation, &loaded.diagnostics)
         })?;
         explained.add_findings(&loaded.engine, loaded.diagnostics.iter());
         anyhow::Ok(explained)

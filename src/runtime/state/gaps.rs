@@ -232,7 +232,7 @@ impl State {
     }
 
     pub(super) fn has_no_address(&self) -> bool {
-        self.addresses == AddressWait::Waiting && !self.catalog.has_external_zones()
+        self.addresses == AddressWait::Waiting && self.catalog.external_zones().is_empty()
     }
 
     /// Whether the server has this gap.
