@@ -10,24 +10,21 @@ use std::{
     time::Duration,
 };
 
-use mcdns_dns::{OwnerName, RecordType};
+use mcdns_dns::OwnerName;
 use mcdns_engine::{
-    Engine, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator, UnknownLocation,
+    Engine, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator, Survival,
+    UnknownLocation,
 };
 use mcdns_model::{
     check::OneLine,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     units::TimeSpan,
 };
-use mcdns_plan::{
-    Content, CurrentName, CurrentZone, Desired, Group, Ownership, Plan, RecordSet, SkipReason, Urgency, active_targets,
-    level, plan, type_family, urgencies,
-};
+use mcdns_plan::{CurrentName, CurrentZone, Desired, Ownership, Plan, SkipReason, Urgency, level, plan, urgencies};
 use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
 use mcdns_runtime::plural;
 
-/// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
-const SLOW_SECONDS: u64 = 30;
+use crate::simulated_zone::{DETECTION_SECONDS, SimulatedZone, fails_over};
 
 /// The changes of one zone at one publisher.
 struct ZoneChanges<'a> {
@@ -53,6 +50,7 @@ pub(crate) fn simulate(
     mut simulator: Simulator,
     scenario: &Scenario,
     times: &ReadinessTimes,
+    sites: Option<Survival>,
     destinations: &[Destination],
     views: &PublisherViews,
 ) -> Result<Simulation, UnknownLocation> {
@@ -62,14 +60,25 @@ pub(crate) fn simulate(
     let simulation = simulator.apply(scenario, times, &mut |engine| {
         before.extend(zones.iter().map(|(destination, apex)| wanted_names(engine, views, destination, apex)));
     })?;
+    let mut simulation = Simulation { sites, ..simulation };
+    let mut of_lost_publishers = Vec::new();
+    let mut written = Vec::new();
+    for ((destination, apex), before) in zones.into_iter().zip(before) {
+        let publisher = &*destination.publisher;
+        let after = wanted_names(simulator.engine(), views, destination, apex);
+        let zone = SimulatedZone { publisher, apex, before, after };
+        if zone.loses_its_writer(&simulation) {
+            of_lost_publishers.push(zone.leave_to_provider(views.of(publisher.name()), &mut simulation));
+        } else {
+            written.push((destination, zone));
+        }
+    }
     let is_failure = matches!(scenario, Scenario::Fail { .. });
     let failed_over = simulation.names.iter().filter(|one| is_failure && one.outcome == SimulatedOutcome::Moved);
     let failed_over: SortedSet<_> = failed_over.map(|one| (one.view.as_deref(), &one.name)).collect();
 
     let mut planned = Vec::new();
-    for ((destination, apex), before) in zones.into_iter().zip(before) {
-        let publisher = &*destination.publisher;
-        let after = wanted_names(simulator.engine(), views, destination, apex);
+    for (destination, SimulatedZone { publisher, apex, before, after }) in written {
         let translate = |name: &RoutedName| Some(publisher.translate(name, None).ok()?.group);
         let mut current = Vec::new();
         let mut desired = BTreeMap::new();
@@ -103,6 +112,7 @@ pub(crate) fn simulate(
         // No health check speeds up a drain or a cordon.
         estimate.needs_health_checks &= is_failure;
     }
+    estimates.extend(of_lost_publishers);
     Ok(Simulation { estimates, ..simulation })
 }
 
@@ -124,21 +134,6 @@ fn wanted_names(
         Some((wanted.owner.clone(), RoutedName { wanted, ..name }))
     });
     names.collect()
-}
-
-/// Whether the provider fails a name over by itself: it monitors every target that `before` has and `after` lacks, and
-/// another target of the same type remains. Each group has the provider's record sets for the name.
-fn fails_over(publisher: &dyn Publisher, apex: &OwnerName, before: Option<&Group>, after: Option<&Group>) -> bool {
-    let (Some(before), Some(remaining)) = (before, after.map(active_targets)) else { return false };
-    // An alias within the zone leads to other sets of the group.
-    let is_nested = |set: &RecordSet| matches!(&set.content, Content::Alias(name) if name.is_below(apex));
-    let sets = before.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A && !is_nested(set));
-    let (kept, lost): (Vec<_>, Vec<_>) = sets.clone().partition(|set| match &set.content {
-        Content::Alias(host) => remaining.contains(host.as_wire()),
-        Content::Data(data) => data.iter().all(|one| remaining.contains(&**one)),
-    });
-    sets.into_iter().any(|set| publisher.monitors(set))
-        && lost.iter().all(|set| publisher.monitors(set) && kept.iter().any(|one| one.record_type == set.record_type))
 }
 
 /// Returns one estimate for each rate limit, which the zones and publishers of an account share.
@@ -182,7 +177,7 @@ fn estimate_account(budget: &Budget, zones: &[ZoneChanges<'_>]) -> PublishingEst
         estimate.global_seconds = times.get(&Urgency::Global).copied().map_or(0, seconds);
     }
     estimate.total_seconds = times.into_values().chain(checks).max().map_or(0, seconds);
-    estimate.needs_health_checks = is_unmonitored && estimate.global_seconds > SLOW_SECONDS;
+    estimate.needs_health_checks = is_unmonitored && estimate.global_seconds > DETECTION_SECONDS;
     estimate
 }
 
@@ -218,7 +213,13 @@ pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<&'
     if estimate.needs_health_checks {
         let help = "Route 53 fails over by itself with managedHealthChecks and a TrafficPolicy whose healthCheck it can \
                     run; or have AWS raise the limit, and set quotas";
-        add(format!("the rate limits delay a failover of this size by more than {SLOW_SECONDS}s"), Some(help));
+        add(format!("the rate limits delay a failover of this size by more than {DETECTION_SECONDS}s"), Some(help));
+    }
+    if estimate.stranded_names > 0 {
+        let names = plural(estimate.stranded_names, "name");
+        let help = "link a site in another region that has this publisher, or use record sets that Route 53 fails over \
+                    by itself; `mcdns explain NAME` says whether it does";
+        add(format!("no mcdns survives to publish, so {names} would keep a failed target"), Some(help));
     }
     if estimate.blocked_names > 0 {
         let text = format!("the publisher's policy keeps {} from changing", plural(estimate.blocked_names, "name"));

@@ -50,6 +50,7 @@ mod scope;
 mod selector;
 mod server_metrics;
 mod simulate;
+mod simulated_zone;
 mod site_metrics;
 mod sites;
 mod text;

@@ -269,7 +269,7 @@ impl Topology {
         if let Some(sites) = &sites {
             self.add_times_of_sites(&mut times, &sites.lost);
         }
-        Ok(Simulation { sites, ..estimate::simulate(simulator, scenario, &times, destinations, views)? })
+        estimate::simulate(simulator, scenario, &times, sites, destinations, views)
     }
 
     /// Adds how soon the members of the `lost` sites and of agents become unready.

@@ -81,7 +81,7 @@ pub use lookups::NameLookups;
 pub use notices::{NameNotice, NoticesByOwner};
 pub use pause::Timing;
 pub use publisher::{ApplyReport, Batch, Drift, Outcome, Publisher, ReadName, ZoneStore};
-pub use publishing::{Publishing, ReportChanges};
+pub use publishing::{ALIAS_TTL, Publishing, ReportChanges};
 pub use quarantine::Quarantined;
 pub use records::address_rrsets;
 pub use report::{PublishedCondition, QuarantineReport, Repairs, Unsent, ZoneReport};

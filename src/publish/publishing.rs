@@ -34,7 +34,7 @@ use crate::{
 
 /// The TTL of an alias to a load balancer, which a publisher cannot lower (Route 53 API reference,
 /// `ResourceRecordSet`).
-const ALIAS_TTL: Ttl = 60;
+pub const ALIAS_TTL: Ttl = 60;
 
 /// The tasks of all publishers. They stop when this is dropped.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use support::route53::{Action, Route53};
 
 use crate::{
-    program::{Finished, Program, Scratch, finish, mcdns, replace, run, text, until_equal},
+    program::{Finished, Program, Scratch, edit, finish, mcdns, replace, run, text, until_equal},
     traffic::parsed,
 };
 
@@ -192,6 +192,43 @@ fn a_slow_failover_recommends_managed_checks_unless_route_53_fails_over(
     assert!(estimate["totalSeconds"].as_u64() > Some(32), "{estimate}");
     assert_eq!(finished.stderr.contains(ADVICE), !is_automatic, "{}", finished.stderr);
     assert!(fixture.service.log().is_empty());
+}
+
+#[rstest]
+#[case::target_health(Targets::Aliases, None, json!(["Moved", ["tokyo-1"], "HealthCheck", 90]))]
+#[case::one_record_set(Targets::Ipv4, Some(checked()), json!(["Kept", ["ohio-1", "tokyo-1"], null, null]))]
+#[case::delayed_failback(
+    Targets::Aliases,
+    Some(json!({
+        "healthCheck": {"protocol": "TCP", "port": 443},
+        "failover": {"tiers": [{"clusters": ["ohio-1"]}, {"clusters": ["tokyo-1"]}], "failbackDelay": "5m"},
+    })),
+    json!(["NoHealthyTarget", ["ohio-1"], null, null]),
+)]
+fn only_route_53_moves_a_name_if_the_region_of_mcdns_fails(
+    #[case] targets: Targets,
+    #[case] policy: Option<Value>,
+    #[case] expected: Value,
+) {
+    let fixture = Fixture::new(1, targets, policy.as_ref());
+    fixture.publish(&[fixture.route53("aws", json!({}))]);
+    let annotated = "  name: ohio-1\n  annotations: {mcdns.io/in-cluster: 'true'}\n";
+    edit(&fixture.federation.join("host/clusters.yaml"), "  name: ohio-1\n", annotated);
+    // The names of the region itself have no other set, so they always keep it.
+    let finished =
+        finish(&mut fixture.command(&["simulate", "--fail-region", "us-east-2", "-o", "json"])).expect_code(1);
+    let simulation = parsed(&finished);
+    let result = |name: &str| {
+        let row = simulation["names"].as_array().expect("names").iter().find(|row| row["name"] == name).expect(name);
+        json!([row["outcome"], row["after"], row["detection"], row["moveSeconds"]])
+    };
+    assert_eq!(result("s0.shop.galactic.svc.example.com"), expected);
+    assert_eq!(
+        result("s0.shop.galactic.svc.us-east-2.example.com"),
+        json!(["NoHealthyTarget", ["ohio-1"], null, null])
+    );
+    assert!(finished.stderr.contains("warning: aws: no mcdns survives to publish"), "{}", finished.stderr);
+    assert!(!finished.stderr.contains("be sent") && !finished.stderr.contains("would notice"), "{}", finished.stderr);
 }
 
 #[test]

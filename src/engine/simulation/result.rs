@@ -110,6 +110,9 @@ pub struct PublishingEstimate {
     pub automatic_names: usize,
     /// The names that the publisher's `policy` keeps from changing.
     pub blocked_names: usize,
+    /// The names that keep a failed pool, because no mcdns survives to change them.
+    #[serde(default)]
+    pub stranded_names: usize,
     /// Whether the provider's own health checks would fail over sooner.
     pub needs_health_checks: bool,
 }
