@@ -11,7 +11,7 @@ use mcdns_engine::PublishingEstimate;
 use mcdns_model::check::{Finding, FindingCode, OneLine, Reason, Severity};
 use mcdns_plan::{Plan, PlanReport, SkipReason};
 use mcdns_publish::{PublishError, Publisher, PublisherViews, Publishing, Reviewed, ZoneReport, usage::ZoneUsage};
-use mcdns_runtime::{RuntimeHandle, SourceId, State};
+use mcdns_runtime::{RuntimeHandle, SourceId, State, plural};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -101,7 +101,7 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
             Reviewed::Applied(step) => {
                 let whole = step.error.is_none() && step.again.is_empty();
                 let error = step.error.map(|error| format!("; then: {error}")).unwrap_or_default();
-                (format!("{} changes applied{error}\n", step.done), !whole)
+                (format!("{} applied{error}\n", plural(step.done, "change")), !whole)
             }
             Reviewed::Outdated => {
                 let help = "print the plan again; held changes have their own checksum and need --force";

@@ -7,6 +7,7 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::ServedView;
 use mcdns_model::collections::CollectBTree as _;
 use mcdns_publish::{PublishedCondition, Publishing, ZoneHandle, ZoneReport, delegation::Delegation};
+use mcdns_runtime::plural;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -60,31 +61,35 @@ pub(crate) fn reports(admin: &Admin) -> Vec<ZoneReport> {
 }
 
 pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {
-    let summary = |report: ZoneReport| {
-        let skipped = report.skipped.iter().map(|one| (one.owner.to_string(), one.why.to_string()));
-        let refused = report.quarantined.iter().map(|one| (one.owner.to_string(), one.words.clone()));
-        let Publication { publisher, state, message } =
-            publication(admin, &report, dry_run(admin, &report).unwrap_or_else(|| report.zone_condition()));
-        let delegations = admin.runtime.publishing().into_iter().flat_map(Publishing::delegations);
-        let delegations = delegations
-            .filter(|(name, _, parent)| *name == publisher && parent.report().borrow().zone == report.zone)
-            .map(|(_, zone, _)| zone.to_string())
-            .collect();
-        PublisherSummary {
-            publisher,
-            zone: report.zone.to_string(),
-            leading: report.leading,
-            state,
-            message,
-            published: report.published,
-            pending: report.pending,
-            held: report.held.iter().map(|held| held.changes.len()).sum(),
-            problems: refused.chain(skipped).take(MAX_PROBLEMS).collect_btree(),
-            last_error: report.last_error,
-            delegations,
-        }
-    };
-    reports(admin).into_iter().map(summary).collect()
+    reports(admin).iter().map(|report| summary(admin, report)).collect()
+}
+
+pub(crate) fn summary(admin: &Admin, report: &ZoneReport) -> PublisherSummary {
+    let skipped = report.skipped.iter().map(|one| (one.owner.to_string(), one.why.to_string()));
+    let refused = report.quarantined.iter().map(|one| (one.owner.to_string(), one.words.clone()));
+    let mut condition = dry_run(admin, report).unwrap_or_else(|| report.zone_condition());
+    if condition.status == "True" && !report.delayed.is_empty() {
+        condition = delayed_deletion(&plural(report.delayed.len(), "name"));
+    }
+    let Publication { publisher, state, message } = publication(admin, report, condition);
+    let delegations = admin.runtime.publishing().into_iter().flat_map(Publishing::delegations);
+    let delegations = delegations
+        .filter(|(name, _, parent)| *name == publisher && parent.report().borrow().zone == report.zone)
+        .map(|(_, zone, _)| zone.to_string())
+        .collect();
+    PublisherSummary {
+        publisher,
+        zone: report.zone.to_string(),
+        leading: report.leading,
+        state,
+        message,
+        published: report.published,
+        pending: report.pending,
+        held: report.held.iter().map(|held| held.changes.len()).sum(),
+        problems: refused.chain(skipped).take(MAX_PROBLEMS).collect_btree(),
+        last_error: report.last_error.clone(),
+        delegations,
+    }
 }
 
 pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<Publication> {
@@ -100,6 +105,8 @@ pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<
         // it. Otherwise the state of the zone is reported.
         if condition.status == "True" && (report.last_error.is_some() || !report.leading || report.comparisons == 0) {
             condition = report.zone_condition();
+        } else if condition.status == "True" && report.delayed.contains(name) {
+            condition = delayed_deletion(&name.to_string());
         } else if condition.status == "True" {
             condition = dry_run(admin, report).unwrap_or(condition);
         }
@@ -134,6 +141,11 @@ fn delegation(admin: &Admin, zone: &OwnerName, parent: &ZoneHandle) -> Publicati
     Publication { message: format!("delegation in {}{separator}{}", report.zone, own.message), ..own }
 }
 
+fn delayed_deletion(names: &str) -> PublishedCondition {
+    let message = format!("a deletion at {names} is delayed on purpose, in case the records return");
+    PublishedCondition { status: "False", reason: "Pending", message }
+}
+
 fn dry_run(admin: &Admin, report: &ZoneReport) -> Option<PublishedCondition> {
     admin.runtime.publishing()?.handle(&report.publisher, &report.zone)?.dry_run_condition()
 }
@@ -141,7 +153,9 @@ fn dry_run(admin: &Admin, report: &ZoneReport) -> Option<PublishedCondition> {
 fn publication(admin: &Admin, report: &ZoneReport, condition: PublishedCondition) -> Publication {
     let standby = || admin.runtime.publishing()?.handle(&report.publisher, &report.zone)?.standby_condition();
     let (state, message) = match condition.status {
-        "True" if report.pending > 0 => ("Pending", "changes in the zone are being written".to_owned()),
+        "True" if report.pending > report.delayed.len() => {
+            ("Pending", "changes in the zone are being written".to_owned())
+        }
         "Unknown" if !report.leading => {
             (condition.reason, standby().map_or_else(|| "only the leader publishes".to_owned(), |one| one.message))
         }

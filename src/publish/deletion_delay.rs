@@ -21,8 +21,8 @@ struct Delayed {
 }
 
 impl DelayedDeletions {
-    pub(crate) fn len(&self) -> usize {
-        self.0.len()
+    pub(crate) fn names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.0.keys()
     }
 
     pub(crate) fn contains(&self, change: &Change) -> bool {

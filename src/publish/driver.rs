@@ -475,7 +475,8 @@ impl Driver {
         }
         // Names whose records at the provider are unknown are left to the comparison.
         to_plan.retain(|owner| self.zone.is_known(owner));
-        let pending = to_plan.len() + self.zone.queued() + self.zone.delayed_count() + usize::from(self.is_comparing());
+        let delayed = self.zone.delayed_names().count();
+        let pending = to_plan.len() + self.zone.queued() + delayed + usize::from(self.is_comparing());
         self.report_sender.send_if_modified(|report| std::mem::replace(&mut report.pending, pending) != pending);
         let (plans, queued) = (!to_plan.is_empty(), self.zone.queued());
         let planned = if plans { self.plan_names(&to_plan, now).await } else { Step::default() };
@@ -642,9 +643,11 @@ impl Driver {
         self.inbox.backlog.store(backlog.as_secs() + u64::from(backlog.subsec_nanos() > 0), Ordering::Relaxed);
         let withdrawals = self.zone.withdrawals();
         self.inbox.lock().lag.set_withdrawals(withdrawals);
-        let pending = self.inbox.lock().waiting() + self.zone.delayed_count() + usize::from(self.is_comparing());
+        let delayed: Vec<_> = self.zone.delayed_names().cloned().collect();
+        let pending = self.inbox.lock().waiting() + delayed.len() + usize::from(self.is_comparing());
         self.report_sender.send_modify(|report| {
             update(report);
+            report.delayed = delayed;
             report.refresh(self.zone.state(), self.zone.scheduler(), pending, self.now());
         });
     }

@@ -33,6 +33,9 @@ pub struct ZoneReport {
     pub in_sync: bool,
     /// Number of names waiting to be compared.
     pub pending: usize,
+    /// Those of the pending names whose deletion is delayed on purpose.
+    #[serde(skip)]
+    pub delayed: Vec<OwnerName>,
     /// Number of names published by mcdns.
     pub published: usize,
     /// Names refused by the provider.
@@ -146,6 +149,7 @@ impl ZoneReport {
             leading: false,
             in_sync: false,
             pending: 0,
+            delayed: Vec::new(),
             published: 0,
             quarantined: Vec::new(),
             held: Vec::new(),

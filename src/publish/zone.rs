@@ -208,9 +208,9 @@ impl PublishedZone {
         due
     }
 
-    /// The number of names whose deletion waits.
-    pub(crate) fn delayed_count(&self) -> usize {
-        self.delayed.as_ref().map_or(0, DelayedDeletions::len)
+    /// The names whose deletion waits.
+    pub(crate) fn delayed_names(&self) -> impl Iterator<Item = &OwnerName> {
+        self.delayed.iter().flat_map(DelayedDeletions::names)
     }
 
     /// Releases the held changes with this checksum, once.

@@ -301,6 +301,7 @@ fn zone_report() -> ZoneReport {
         leading: true,
         in_sync: true,
         pending: 0,
+        delayed: Vec::new(),
         published: 0,
         quarantined: Vec::new(),
         held: Vec::new(),

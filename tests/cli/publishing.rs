@@ -119,6 +119,27 @@ fn a_bulk_loss_waits_for_a_person_who_releases_exactly_that() {
 }
 
 #[test]
+fn one_applied_change_is_counted_in_the_singular() {
+    let fixture = Fixture::new();
+    let endpoints = fixture.scratch.path("federation/host/endpoints.json");
+    replace(&endpoints, &crate::program::endpoints(100));
+    replace(&fixture.scratch.path("settings.yaml"), &format!("{SETTINGS}deletionGuard: {{publishedPercent: 2}}\n"));
+    let program = fixture.run();
+    until_in_sync(&program);
+    let held = |count: usize| {
+        replace(&endpoints, &crate::program::endpoints(100 - count));
+        eventually("the deletions are held", || {
+            let hold = program.api("GET holds")[0].clone();
+            if hold["objects"].as_array().is_some_and(|names| names.len() == count) { Ok(hold) } else { Err(hold) }
+        })
+    };
+    held(9);
+    let hold = held(1);
+    let checksum = hold["checksum"].as_str().expect("a checksum");
+    assert_eq!(fixture.plan(&program, &["--apply", "--force", "--checksum", checksum]).stdout, "1 change applied\n");
+}
+
+#[test]
 fn publishers_are_settled_at_the_start() {
     let fixture = Fixture::new();
     let program = fixture.run();

@@ -129,6 +129,27 @@ fn explain_says_who_fails_a_name_over() {
 }
 
 #[test]
+fn explain_prints_a_note_about_an_annotation_once() {
+    let stage = Stage::new();
+    stage.put_with("ohio-1", "blue", "52.0.0.1", &[["aws-weight", "1"], ["cloudflare-proxied", "true"]]);
+    let program = stage.start();
+    let explained = until_prints(&program, "explain blog.example.com", "\nFindings\n");
+    assert_eq!(explained.lines().filter(|line| line.contains("cloudflare-proxied")).count(), 1, "{explained}");
+}
+
+#[test]
+fn a_delayed_deletion_is_not_called_a_write() {
+    let stage = Stage::new();
+    stage.put("ohio-1", "blue", "52.0.0.1", ["aws-weight", "1"]);
+    let program = stage.start();
+    until_equal("the set is published", &vec!["blue".to_owned()], || stage.identifiers());
+    replace(&stage.federation.join("members/ohio-1/blue.yaml"), "apiVersion: v1\nkind: List\nitems: []\n");
+    until_page_has(&program, "/ui/publishers", "a deletion at 1 name is delayed");
+    until_page_has(&program, PAGE, "a deletion at blog.example.com is delayed");
+    until_prints(&program, "explain www.example.com", "aws: Published");
+}
+
+#[test]
 fn a_location_without_a_healthy_set_is_an_error() {
     let stage = Stage::new();
     stage.put("ohio-1", "www", "52.0.0.1", ["aws-geolocation-country-code", "*"]);
