@@ -92,13 +92,21 @@ impl Attention {
     }
 }
 
-/// Returns an item for each root problem and for each notice that a publisher is in dry-run mode, the most severe
-/// first.
+/// Returns an item for each root problem and for each notice that a publisher is in dry-run mode. Outages come first,
+/// because a failover is only a warning, and errors in other objects must not hide it.
 pub(crate) fn of_problems(list: &ProblemList, audience: &Audience, extent: Extent) -> Vec<Attention> {
     let dry_runs = list.iter().filter(|one| one.reason == Reason::DryRun);
     let dry_runs = dry_runs.map(|problem| Root::new(problem, Vec::new()));
+    let (outages, others) = list.roots(audience, extent).into_iter().chain(dry_runs).partition(Root::is_outage);
+    let mut items = of_roots(outages, extent);
+    items.extend(of_roots(others, extent));
+    items
+}
+
+/// Returns the first few items of each check, the most severe first.
+fn of_roots(roots: Vec<Root<'_>>, extent: Extent) -> Vec<Attention> {
     let mut by_check = SortedMap::<_, Vec<_>>::new();
-    for root in list.roots(audience, extent).into_iter().chain(dry_runs) {
+    for root in roots {
         by_check.entry(&root.problem.check).or_default().push(root);
     }
     let mut all = Vec::new();

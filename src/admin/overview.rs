@@ -63,7 +63,7 @@ pub struct Overview {
     pub names: usize,
     /// How many of these are healthy.
     pub healthy_names: usize,
-    /// What needs attention, the most severe first.
+    /// What needs attention: outages and then other problems, each with the most severe first.
     pub attention: Vec<Attention>,
     /// Sorted by name.
     pub clusters: Vec<ClusterSummary>,

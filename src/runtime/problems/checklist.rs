@@ -21,6 +21,8 @@ use crate::plural;
 pub const MAX_CONSEQUENCES: usize = 5;
 /// Failures that begin within this many milliseconds of each other are shown as one.
 pub const TOGETHER_MILLIS: i64 = 120_000;
+/// Problems with a higher [`Problem::impact_rank`] are mistakes in objects, or cost no traffic.
+const LAST_OUTAGE_RANK: u8 = 2;
 
 /// How much of a long list is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +60,11 @@ impl<'a> Root<'a> {
             let merged = self.consequences.extract_if(.., repeats);
             self.other_kinds = merged.filter_map(|one| one.watched.as_deref()).collect();
         }
+    }
+
+    /// Whether traffic is failing or has moved because of the problem.
+    pub fn is_outage(&self) -> bool {
+        self.consequences.iter().chain([&self.problem]).any(|problem| problem.impact_rank() <= LAST_OUTAGE_RANK)
     }
 
     /// Describes the problem on one line.
