@@ -159,10 +159,7 @@ fn long_ttl_findings(state: &DrainState) -> Vec<Finding> {
 
 /// Says what a drain waits for before it moves traffic.
 fn lowering_ttl(state: &DrainState, status: &DrainStatus) -> String {
-    let mut message = "waiting for answers with the previous TTL to expire".to_owned();
-    if status.move_start > status.start.plus_seconds(LONG_TTL.into()) {
-        message = format!("{message}, until {}", status.move_start.to_utc());
-    }
+    let message = format!("waiting for answers with the previous TTL to expire, until {}", status.move_start.to_utc());
     match state.ttls().max_by_key(|(_, ttl)| *ttl).filter(|(_, ttl)| *ttl > LONG_TTL) {
         Some((record, ttl)) => format!("{message}; {record} has a TTL of {ttl} s"),
         None => message,
