@@ -276,7 +276,12 @@ impl DrainRequest {
     pub fn resolved(&self, cluster: &str, engine: &Engine) -> Self {
         let drains = DrainSummary::all(engine, None).into_iter().filter(|drain| *drain.cluster == *cluster);
         let known: Vec<_> = drains.flat_map(|drain| drain.records).collect();
-        let resolve = |entry: &str| {
+        let resolve = |written: &str| {
+            let entry = written.trim();
+            // A list of only spaces must not become the empty list, which selects all records.
+            if entry.is_empty() {
+                return written.to_owned();
+            }
             if known.iter().any(|other| **other == *entry) {
                 return entry.to_owned();
             }
@@ -301,6 +306,13 @@ impl DrainRequest {
             }
         }
         response
+    }
+
+    /// Returns the drains of an engine that `undrain` selects, wherever they are defined.
+    pub(crate) fn matching_drains(&self, cluster: &str, engine: &Engine) -> Vec<DrainSummary> {
+        let all = DrainSummary::all(engine, None);
+        let selected = self.resolved(cluster, engine).select(cluster, all, &DrainSource::Admin);
+        [selected.removed, selected.refused].concat()
     }
 
     /// Selects among the `stored` drains of the host and those of linked sites. Also returns the orders that remove them.
@@ -337,13 +349,13 @@ impl DrainSource {
     }
 }
 
-/// Splits a comma-separated list. An empty entry, as in `","`, is kept so that validation refuses it: dropping it could
-/// widen the drain to all records.
+/// Splits a comma-separated list, and trims its entries. An empty entry, as in `","`, is kept so that validation
+/// refuses it: dropping it could widen the drain to all records.
 fn entries(list: &str) -> BTreeSet<Arc<str>> {
     if list.is_empty() {
         return BTreeSet::new();
     }
-    list.split(',').map(Arc::from).collect_btree()
+    list.split(',').map(str::trim).map(Arc::from).collect_btree()
 }
 
 fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 use mcdns_authority::ActionError;
-use mcdns_engine::HoldSummary;
+use mcdns_engine::{HoldSummary, ReleasePreview, ReleasedName};
 use mcdns_model::{check::OneLine, stored};
 use mcdns_plan::HeldChanges;
 use mcdns_publish::{PublishError, Reviewed, ZoneReport};
@@ -82,6 +82,17 @@ pub(crate) async fn list(admin: &Admin) -> Result<Vec<Hold>> {
     Ok(holds.await?.into_iter().map(with_records).chain(of_publishers(admin)).collect())
 }
 
+/// Returns the names that a release would remove or change, if the engine can compute them for this kind of hold.
+pub(crate) async fn preview(admin: &Admin, checksum: String) -> Result<Option<Vec<ReleasedName>>> {
+    let slot = admin.simulations.clone().acquire_owned().await;
+    let preview = admin.view(move |state| ReleasePreview::new(state.engine(), &checksum)).await?;
+    let names = tokio::task::spawn_blocking(move || {
+        let _slot = slot;
+        preview.map(ReleasePreview::names)
+    });
+    names.await.map_err(|_| ApiError::internal())
+}
+
 pub(crate) async fn release(admin: Arc<Admin>, checksum: String) -> Result<ReleaseResponse> {
     let holds = summaries(&admin, &admin.runtime.status().holds);
     let message = match holds.iter().find(|hold| hold.checksum == checksum).map(|hold| &*hold.kind) {
@@ -105,7 +116,7 @@ fn not_held(text: &str) -> ApiError {
     ApiError::new(StatusCode::NOT_FOUND, text).about("checksum")
 }
 
-pub(crate) fn no_match(checksum: &str) -> ApiError {
+fn no_match(checksum: &str) -> ApiError {
     let text = format!("{} does not match what is held; `mcdns release` lists the checksums", OneLine(checksum));
     ApiError::new(StatusCode::CONFLICT, text).about("checksum")
 }

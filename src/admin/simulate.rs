@@ -9,7 +9,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{
     Admin, cordon,
-    drain::{DrainRequest, DrainSource, DrainSummary},
+    drain::{DrainRequest, DrainSource},
     error::{ApiError, Result},
     sites::Topology,
 };
@@ -72,7 +72,8 @@ impl SimulateQuery {
         if cluster.is_empty() && region.is_empty() {
             return Err(ApiError::invalid("cluster", "is missing").help("name a cluster, or a region to fail"));
         }
-        let list = |text: &str| text.split(',').filter(|_| !text.is_empty()).map(str::to_owned).collect();
+        let list =
+            |text: &str| text.split(',').filter(|_| !text.is_empty()).map(str::trim).map(str::to_owned).collect();
         let drain = DrainRequest { namespaces, records, to: to.map(Into::into), over, ttl, dry_run: true };
         Ok(match action {
             Action::Fail => Scenario::Fail { clusters: list(&cluster), regions: list(&region) },
@@ -81,12 +82,8 @@ impl SimulateQuery {
                 Scenario::Drain(plan.name, plan.spec)
             }
             Action::Undrain => {
-                let selected = drain.resolved(&cluster, engine).select(
-                    &cluster,
-                    DrainSummary::all(engine, None),
-                    &DrainSource::Admin,
-                );
-                let names: Vec<_> = selected.removed.into_iter().chain(selected.refused).map(|one| one.name).collect();
+                let names: Vec<_> =
+                    drain.matching_drains(&cluster, engine).into_iter().map(|drain| drain.name).collect();
                 if names.is_empty() {
                     return Err(ApiError::invalid("cluster", "has no such drain"));
                 }

@@ -43,7 +43,7 @@ mod update;
 mod wire;
 
 pub use condition::RecordCondition;
-pub use engine::{Engine, Memory};
+pub use engine::{Engine, Memory, ReleasePreview, ReleasedName};
 pub use facts::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Facts, OwnReading};
 pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, SharedHolds};
 pub use inspect::{

@@ -54,6 +54,7 @@ fn a_wrong_parameter_is_named_and_changes_nothing() {
         ("POST clusters/ohio-1/drain?over=soon", 400, "over"),
         ("POST clusters/ohio-1/drain?namespace=shop", 400, "namespace"),
         ("POST clusters/ohio-1/drain?records=shop/web,", 422, "records"),
+        ("POST clusters/ohio-1/drain?records=%20", 422, "records"),
         ("POST clusters/ohio-1/drain?dryRun=true", 400, "dryRun"),
         ("POST holds/0123/release", 404, "checksum"),
         ("POST plan", 400, "checksum"),

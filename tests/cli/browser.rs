@@ -64,6 +64,12 @@ impl Browser {
         self.post("/url", &json!({"url": url})).unwrap();
     }
 
+    /// Presses the Back button.
+    #[track_caller]
+    pub(crate) fn back(&self) {
+        self.post("/back", &json!({})).unwrap();
+    }
+
     /// The value of a JavaScript expression.
     #[track_caller]
     pub(crate) fn evaluate(&self, expression: &str) -> Value {

@@ -15,8 +15,8 @@ use crate::{
     program::{Program, Scratch, curl, edit, eventually, replace, set_ohio_ready, text, until_equal},
 };
 
-const DEMO: &str = "deploy/demo/two-regions";
-const WEB: &str = "web.shop.galactic.svc.example.com";
+pub(crate) const DEMO: &str = "deploy/demo/two-regions";
+pub(crate) const WEB: &str = "web.shop.galactic.svc.example.com";
 const PUBLISH: &str = "publish: {manager: prod, to: [{name: route53, zones: [example.com], memory: {}}]}";
 const PHONE_WIDTH: u32 = 390;
 const PHONE_HEIGHT: u32 = 844;
@@ -44,30 +44,30 @@ const SHORT_BRANCHES: &str = "[...document.querySelectorAll('.region')]
 const UNCOPYABLE: &str = "[...document.querySelectorAll('code')].map(one => one.textContent)
     .filter(text => /^(mcdns|kubectl|helm) /.test(text))
     .filter(text => ![...document.querySelectorAll('button')].some(one => one.dataset.copy === text))";
-const NONE: [String; 0] = [];
+pub(crate) const NONE: [String; 0] = [];
 const MARKUP: &str = "</pre><img src=x onerror=window.injected=1><script>window.injected=1</script>";
 
-fn open(browser: &Browser, program: &Program, path: &str) {
+pub(crate) fn open(browser: &Browser, program: &Program, path: &str) {
     browser.open(&format!("http://{}{path}", program.admin));
 }
 
-fn with_settings(scratch: &Scratch, federation: &Path, settings: &str) -> Program {
+pub(crate) fn with_settings(scratch: &Scratch, federation: &Path, settings: &str) -> Program {
     fs::write(scratch.path("settings.yaml"), format!("version: 1\n{settings}\n")).unwrap();
     Program::run_with(&[text(federation), "--settings", text(&scratch.path("settings.yaml"))])
 }
 
-fn list(items: impl IntoIterator<Item = Value>) -> String {
+pub(crate) fn list(items: impl IntoIterator<Item = Value>) -> String {
     json!({"apiVersion": "v1", "kind": "List", "items": items.into_iter().collect::<Vec<_>>()}).to_string()
 }
 
-fn endpoint(name: &str, host: &str, record_type: &str, target: &str) -> Value {
+pub(crate) fn endpoint(name: &str, host: &str, record_type: &str, target: &str) -> Value {
     json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "DNSEndpoint",
         "metadata": {"name": name, "namespace": "shop"},
         "spec": {"endpoints": [{"dnsName": host, "recordType": record_type, "targets": [target]}]}})
 }
 
 /// Opens each page, checks what holds for all, and saves its picture.
-fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &str, &str)]) {
+pub(crate) fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &str, &str)]) {
     for (name, path, expected) in pages {
         open(browser, program, path);
         browser.until_text("#connection", "Live");
@@ -92,7 +92,7 @@ fn visit(browser: &Browser, program: &Program, series: &str, pages: &[(&str, &st
 }
 
 /// Starts the demo, and opens the console that it prints. Returns the file whose removal stops the backend in Ohio.
-fn open_demo(browser: &Browser) -> (Program, String) {
+pub(crate) fn open_demo(browser: &Browser) -> (Program, String) {
     let demo = Program::start(&["demo", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]);
     let printed = eventually("the demo prints its hints", || {
         Some(demo.stdout()).filter(|all| all.contains("Ctrl-C")).ok_or("not yet")
@@ -161,7 +161,7 @@ fn a_command_is_copied_with_and_without_the_clipboard_api() {
         );
         browser.click("#attention .fix .copy");
         until_equal("the result", &json!("Copied"), || browser.evaluate("window.result"));
-        assert_eq!(browser.evaluate("getSelection().toString()"), "", "a selection pauses updates");
+        assert_eq!(browser.evaluate("getSelection().toString()"), "");
         browser.type_into("#find", PASTE);
         until_equal("the pasted text", &json!(command), || browser.evaluate("document.querySelector('#find').value"));
     }
@@ -307,7 +307,8 @@ fn a_cluster_is_drained_and_restored_through_the_previews() {
     );
     assert_eq!(program.api("GET drains"), json!([]), "a preview changes nothing");
     browser.type_into("[name=over]", "1s");
-    browser.type_into("[name=ttl]", "1");
+    browser.type_into("[name=ttl]", &format!("1{ENTER}"));
+    browser.until_text("#affected", "1 s\t2s");
     browser.click(".confirm button");
     browser.until_text("output", "Done: Drain ohio-2 is created");
     program.until_log_has("request=\"POST /api/v1/clusters/ohio-2/drain?over=1s&ttl=1\"");
@@ -503,7 +504,8 @@ fn every_page_works_with_200_clusters() {
             ("what-if", &format!("/ui/what-if?region={}", field(0, "region")), "Moves"),
             ("findings", "/ui/findings", "review and release it"),
             ("hold", &format!("/ui/hold?checksum={checksum}"), "299 objects"),
-            ("publishers", "/ui/publishers", "Read from the providers"),
+            ("publishers", "/ui/publishers", "Pending changes"),
+            ("plan", "/ui/plan", "Read from the providers"),
         ],
     );
     open(&browser, &program, "/");

@@ -2,6 +2,8 @@
 
 mod browser;
 mod console;
+mod console_forms;
+mod console_updates;
 mod external_dns;
 mod program;
 mod rollover;

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     Admin,
+    drain::DrainSummary,
     error::{ApiError, Result},
     names::{self, NamesQuery},
     paging::Limit,
@@ -33,7 +34,8 @@ const ERRORS: usize = 5;
 
 pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
     let name = query.get("name");
-    let Pools { clusters, external_targets, view, views, .. } = Pools::read(&admin, query.view()).await?;
+    let Pools { clusters, external_targets, mut drains, view, views } = Pools::read(&admin, query.view()).await?;
+    drains.retain(|drain| *drain.cluster == *name);
     let cluster = clusters.iter().find(|cluster| cluster.name == name);
     let Some(share) = cluster.map(|cluster| cluster.share).or(external_targets.get(name).copied()) else {
         let error = ApiError::new(StatusCode::NOT_FOUND, format!("there is no cluster {}", OneLine(name)));
@@ -62,11 +64,11 @@ pub(super) async fn cluster(admin: Arc<Admin>, query: Query) -> Result<View> {
             }
             div { dt { "Share of answers" } dd { a href=(names("cluster")) { (percent(share)) } } }
         }
+        (drain_progress(&drains))
         div.columns {
             @if let Some(cluster) = cluster { (card("Details", &details(&admin, cluster))) }
             (history::recent(&last_hour, &link("/ui/history", &[("cluster", name)])))
         }
-        @if let Some(cluster) = cluster { (drains(cluster)) }
         (affected)
     };
     let kind = if cluster.is_some() { "Cluster" } else { "External target" };
@@ -162,9 +164,9 @@ async fn affected_names(admin: &Admin, pool: &str, query: &Query) -> Result<Mark
     Ok(html! { @for card in cards { (card) } })
 }
 
-fn drains(cluster: &ClusterSummary) -> Markup {
+fn drain_progress(drains: &[DrainSummary]) -> Markup {
     let rows = html! {
-        @for drain in &cluster.drains {
+        @for drain in drains {
             tr {
                 td { (drain) }
                 td { (if drain.is_stuck() { Tone::Warn } else { Tone::Paused }.badge(&drain.phase)) }
@@ -173,7 +175,7 @@ fn drains(cluster: &ClusterSummary) -> Markup {
             }
         }
     };
-    html! { @if !cluster.drains.is_empty() { (card("Drains", &widgets::table(&["Drain", "Phase", "Moved", "Message"], &rows))) } }
+    html! { @if !drains.is_empty() { (card("Drains", &widgets::table(&["Drain", "Phase", "Moved", "Message"], &rows))) } }
 }
 
 fn actions(cluster: &ClusterSummary) -> Markup {

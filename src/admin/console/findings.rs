@@ -1,4 +1,4 @@
-//! The console pages that list findings and holds, and that release a hold.
+//! The console page that lists findings and holds.
 
 use std::sync::Arc;
 
@@ -8,11 +8,11 @@ use mcdns_model::{
     check::Severity,
     collections::{SortedMap, StableSort as _},
 };
-use mcdns_runtime::{Problem, plural};
+use mcdns_runtime::Problem;
 use serde::Deserialize;
 
 use super::{
-    Query, View, link, publishers,
+    Query, View, link,
     widgets::{self, Tone, card, prose},
 };
 use crate::{Admin, Page, attention, error::Result, paging::Limit, release};
@@ -152,36 +152,4 @@ fn object_link(finding: &Problem, object: &str) -> Markup {
         None => attention::page(finding),
     };
     html! { @if page == "/ui/findings" { (object) } @else { a href=(page) { (object) } } }
-}
-
-/// Renders the page that shows what releasing a hold would delete, and asks for confirmation.
-pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
-    // A publisher's hold may have changed since the link to this page was rendered.
-    let current = release::current_checksum(&admin, query.get("checksum"));
-    let checksum = current.as_deref().unwrap_or_else(|| query.get("checksum"));
-    let offset = query.offset()?;
-    let hold = release::list(&admin).await?.into_iter().find(|hold| hold.checksum == checksum);
-    let hold = hold.ok_or_else(|| release::no_match(checksum))?;
-    let page = Page::of(&hold.objects, offset, Limit(PAGE), |object| object);
-    let route = format!("/api/v1/holds/{}/release", hold.checksum);
-    let content = html! {
-        p.banner.bad { (Tone::Bad.icon()) span { (prose(&hold.message)) } }
-        @if let Some(diff) = publishers::held_diff(&admin, checksum) {
-            (card("A release applies these changes", &diff))
-        } @else if page.total > 0 {
-            (card(&format!("A release stops serving {}", plural(page.total, "object")), &html! {
-                ul.plain { @for object in &page.items { li { (object) } } }
-                (widgets::pager(&page, offset, PAGE, "/ui/hold", &query))
-            }))
-        }
-        (card("Confirm", &html! {
-            @if current.is_some() {
-                p { "Only the changes above are applied. Those that have changed or were added meanwhile stay held." }
-            } @else {
-                p { "What was deleted leaves the answers at once. If the hold has changed meanwhile, nothing is released." }
-            }
-            (widgets::confirmation("POST", &route, "Release", &html! {}))
-        }))
-    };
-    Ok(View::new("Release a hold", html! {}).fixed(content))
 }

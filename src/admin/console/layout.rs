@@ -49,6 +49,11 @@ impl View {
     pub(super) fn fixed(self, fixed: Markup) -> Self {
         Self { fixed, ..self }
     }
+
+    /// Keeps only the title and the forms.
+    pub(super) fn instead_of_content(self, error: Markup) -> Self {
+        Self { live: None, fixed: error, ..self }
+    }
 }
 
 pub(super) fn stale_banner() -> Markup {

@@ -8,6 +8,7 @@ mod cluster;
 mod commands;
 mod findings;
 mod history;
+mod hold;
 mod impact;
 mod layout;
 mod name;
@@ -40,6 +41,9 @@ use layout::{Section, View};
 pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                                  connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
+/// The most fields that the form of a page has.
+const MAX_FIELDS: usize = 8;
+
 /// Path, media type and content.
 const ASSETS: [(&str, &str, &str); 3] = [
     ("/ui/console.css", "text/css; charset=utf-8", include_str!("assets/console.css")),
@@ -57,7 +61,7 @@ pub(crate) fn router() -> Router<Arc<Admin>> {
         .route("/ui/history", page(Section::History, history::history))
         .route("/ui/what-if", page(Section::WhatIf, what_if::what_if))
         .route("/ui/findings", page(Section::Findings, findings::findings))
-        .route("/ui/hold", page(Section::Findings, findings::hold))
+        .route("/ui/hold", page(Section::Findings, hold::hold))
         .route("/ui/publishers", page(Section::Publishers, publishers::publishers))
         .route("/ui/plan", page(Section::Publishers, publishers::plan))
         .route("/ui/{*rest}", get(missing));
@@ -88,6 +92,7 @@ pub(crate) fn link(path: &str, parameters: &[(&str, &str)]) -> String {
 }
 
 /// The query of a page, without the empty fields that a form sends.
+#[derive(Clone)]
 struct Query(Vec<(String, String)>);
 
 impl Query {
@@ -102,7 +107,9 @@ impl Query {
     /// Parses all parameters except those that are `ignored`.
     fn parse<T: DeserializeOwned>(&self, ignored: &[&str]) -> Result<T> {
         let kept = self.0.iter().filter(|(key, _)| !ignored.contains(&&**key));
-        error::parse(&form_urlencoded::Serializer::new(String::new()).extend_pairs(kept).finish())
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(kept).finish();
+        // The help of the API refers to the OpenAPI document, which does not describe pages.
+        error::parse(&query).map_err(|error| ApiError { help: None, ..error })
     }
 
     fn offset(&self) -> Result<usize> {
@@ -124,7 +131,8 @@ where
     get(move |State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery| async move {
         let pairs = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
         let pairs = pairs.map(|(key, value)| (key.into_owned(), value.trim().to_owned()));
-        let view = render(admin.clone(), Query(pairs.filter(|(_, value)| !value.is_empty()).collect())).await;
+        let query = Query(pairs.filter(|(_, value)| !value.is_empty()).collect());
+        let view = render(admin.clone(), query.clone()).await;
         let outages = match section {
             // These two pages begin with their outages anyway.
             Section::Overview | Section::Cluster => html! {},
@@ -138,9 +146,37 @@ where
         let document = |view: &View| commands::complete(&layout::document(view, Some(section), &banners), address);
         match view {
             Ok(view) => document(&view).into_response(),
-            Err(error) => error.respond(document(&error_view(&error))),
+            Err(error) => {
+                let view = match without_invalid_parameters(&admin, query, &error, render).await {
+                    Some(view) => view.instead_of_content(widgets::error(&error)),
+                    None => error_view(&error),
+                };
+                error.respond(document(&view))
+            }
         }
     })
+}
+
+/// Renders a page without the parameters that it refuses, so that its form can be shown with the error.
+async fn without_invalid_parameters<F>(
+    admin: &Arc<Admin>,
+    mut query: Query,
+    error: &ApiError,
+    render: fn(Arc<Admin>, Query) -> F,
+) -> Option<View>
+where
+    F: Future<Output = Result<View>>,
+{
+    let mut invalid = error.parameter.clone()?;
+    for _ in 0..MAX_FIELDS {
+        let index = query.0.iter().position(|(key, _)| *key == invalid)?;
+        query.0.remove(index);
+        match render(admin.clone(), query.clone()).await {
+            Ok(view) => return Some(view),
+            Err(next) => invalid = next.parameter?,
+        }
+    }
+    None
 }
 
 fn error_view(error: &ApiError) -> View {

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
+use mcdns_model::check::Severity;
 use mcdns_plan::{Plan, to_text};
+use mcdns_publish::ZoneReport;
 
 use super::{
     Query, View, link,
@@ -15,45 +17,63 @@ use crate::{Admin, error::Result, publishers};
 const MAX_LINES: usize = 1000;
 
 pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
-    let all = publishers::list(&admin);
-    let rows = html! {
-        @for one in &all {
-            @let view = admin.publisher_views.of(&one.publisher);
-            tr {
-                td { (one.publisher) @if let Some(view) = view { " " span.chip { "view " (view) } } }
-                td { (badge(&one.state)) }
-                td { (widgets::name_link(&one.zone, view)) }
-                @let names = link("/ui/names", &[("q", &one.zone), ("view", view.unwrap_or_default())]);
-                @for (count, page) in [(one.published, &*names), (one.pending, "#plan"), (one.held, "/ui/findings")] {
-                    td { @if one.leading { a href=(page) { (count) } } @else { "–" } }
-                }
-                td {
-                    (widgets::prose(&one.message))
-                    @for zone in &one.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
-                    @for (name, why) in &one.problems { p.hint { (widgets::name_link(name, view)) ": " (widgets::prose(why)) } }
-                }
-            }
-        }
-    };
+    let reports = publishers::reports(&admin);
+    let rows = html! { @for report in &reports { (row(&admin, report)) } };
     let live = html! {
-        section.card {
-            @if all.is_empty() {
+        @if !reports.is_empty() {
+            section.card { (widgets::table(&["Publisher", "State", "Zone", "Names", "Pending", "Held", "Detail"], &rows)) }
+            (pending_changes(&reports))
+        } @else if admin.runtime.has_publishers() {
+            (not_started())
+        } @else {
+            section.card {
                 (widgets::empty("No publishers", "To copy names to Route 53, etcd or a webhook, set `publish.to` in the settings."))
-            } @else {
-                (widgets::table(&["Publisher", "State", "Zone", "Names", "Pending", "Held", "Detail"], &rows))
             }
         }
     };
-    // A plan reads every zone from its provider, so the script loads it once, after the page.
-    let plan = html! {
-        @if !all.is_empty() {
-            section.card #plan data-source="/ui/plan" {
-                h2 { "Pending plan" }
-                p.faint { "Reading the providers… " a href="/ui/plan" { "Open the plan" } }
+    Ok(View::new("Publishers", html! {}).live(live))
+}
+
+fn row(admin: &Admin, report: &ZoneReport) -> Markup {
+    let summary = publishers::summary(admin, report);
+    let view = admin.publisher_views.of(&summary.publisher);
+    let names = link("/ui/names", &[("q", &summary.zone), ("view", view.unwrap_or_default())]);
+    let counts = [(summary.published, &*names), (summary.pending, "/ui/plan"), (summary.held, "/ui/findings")];
+    let fix = report.failure().and_then(|failure| failure.help);
+    html! {
+        tr {
+            td { (summary.publisher) @if let Some(view) = view { " " span.chip { "view " (view) } } }
+            td { (badge(&summary.state)) }
+            td { (widgets::name_link(&summary.zone, view)) }
+            @for (count, page) in counts {
+                td { @if summary.leading { a href=(page) { (count) } } @else { "–" } }
+            }
+            td {
+                (widgets::prose(&summary.message))
+                @if let Some(fix) = &fix { (widgets::remedy(Severity::Error, fix)) }
+                @for zone in &summary.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
+                @for (name, why) in &summary.problems { p.hint { (widgets::name_link(name, view)) ": " (widgets::prose(why)) } }
             }
         }
-    };
-    Ok(View::new("Publishers", html! {}).live(live).fixed(plan))
+    }
+}
+
+/// Shows what the reports know of the plans. A whole plan lists every zone at its provider, which is too expensive to
+/// repeat with each update of the page.
+fn pending_changes(reports: &[ZoneReport]) -> Markup {
+    let held: Vec<Plan> = reports.iter().flat_map(held_plans).collect();
+    html! {
+        section.card #plan {
+            h2 { "Pending changes" }
+            @if reports.iter().all(|report| report.in_sync) { p.calm { (Tone::Good.icon()) "Nothing to change." } }
+            @if !held.is_empty() { p { "These changes are held:" } (diff(&held)) }
+            p.note { a href="/ui/plan" { "Read the whole plan from the providers" } }
+        }
+    }
+}
+
+fn not_started() -> Markup {
+    html! { p.banner.bad { (Tone::Bad.icon()) span { (widgets::prose(crate::plan::NOT_STARTED)) } } }
 }
 
 pub(super) async fn plan(admin: Arc<Admin>, _: Query) -> Result<View> {
@@ -70,9 +90,7 @@ pub(super) async fn plan(admin: Arc<Admin>, _: Query) -> Result<View> {
                 p.banner.bad { (Tone::Bad.icon()) (publisher) " cannot read " (zone) ": " (error) }
             }
             @if !pending.is_empty() { (diff(&pending)) }
-            @else if admin.runtime.has_publishers() && admin.runtime.publishing().is_none() {
-                p.banner.bad { (Tone::Bad.icon()) span { (widgets::prose(crate::plan::NOT_STARTED)) } }
-            }
+            @else if admin.runtime.has_publishers() && admin.runtime.publishing().is_none() { (not_started()) }
             @else if failed.is_empty() { p.calm { (Tone::Good.icon()) "Nothing to change." } }
             p.note {
                 "Read from the providers at " (jiff::Timestamp::now().strftime("%H:%M:%S UTC")) ". "
@@ -98,13 +116,19 @@ pub(super) fn badge(state: &str) -> Markup {
 
 /// The changes that a publisher holds under this checksum.
 pub(super) fn held_diff(admin: &Admin, checksum: &str) -> Option<Markup> {
-    publishers::reports(admin).into_iter().find_map(|report| {
-        let held = report.held.into_iter().find(|held| held.checksum == checksum)?;
-        let publisher = report.publisher;
-        let zone = report.zone;
-        let changes = held.changes;
-        let checksum = held.checksum;
-        Some(diff(&[Plan { publisher, zone, changes, skipped: Vec::new(), held: Vec::new(), checksum }]))
+    let plan = publishers::reports(admin).iter().flat_map(held_plans).find(|plan| plan.checksum == checksum)?;
+    Some(diff(&[plan]))
+}
+
+/// Returns the changes of each hold as a plan.
+fn held_plans(report: &ZoneReport) -> impl Iterator<Item = Plan> {
+    report.held.iter().map(|held| Plan {
+        publisher: report.publisher.clone(),
+        zone: report.zone.clone(),
+        changes: held.changes.clone(),
+        skipped: Vec::new(),
+        held: Vec::new(),
+        checksum: held.checksum.clone(),
     })
 }
 

@@ -3,8 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use maud::{Markup, html};
+use mcdns_config::parse;
 use mcdns_engine::{SimulatedOutcome, Simulation, Survival};
-use mcdns_model::{ClusterName, collections::CollectBTree as _};
+use mcdns_model::{ClusterName, check::OneLine, collections::CollectBTree as _};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
@@ -13,7 +14,8 @@ use super::{
 };
 use crate::{
     Admin, Page,
-    error::Result,
+    drain::{DrainRequest, DrainSource, DrainSummary},
+    error::{ApiError, Result},
     estimate,
     paging::Limit,
     pools::Pools,
@@ -24,14 +26,16 @@ const PAGE: usize = 100;
 /// The maximum number of pools that are shown in a cell.
 const POOLS: usize = 6;
 const PATH: &str = "/ui/what-if";
+const FAILURE_MODEL: &str = "This is a total failure: the API servers and load balancers stop answering, and also any \
+                             mcdns that runs there. An application that only loses its Pods fails over sooner.";
 
-/// Each action with its parameter value and its label in the form.
-const ACTIONS: [(Action, &str, &str); 5] = [
-    (Action::Fail, "fail", "It fails"),
-    (Action::Drain, "drain", "Drain it"),
-    (Action::Undrain, "undrain", "Undrain it"),
-    (Action::Cordon, "cordon", "Cordon it"),
-    (Action::Uncordon, "uncordon", "Uncordon it"),
+/// The parameter value of each action, and its label in the form.
+const ACTIONS: [(&str, &str); 5] = [
+    ("fail", "It fails"),
+    ("drain", "Drain it"),
+    ("undrain", "Undrain it"),
+    ("cordon", "Cordon it"),
+    ("uncordon", "Uncordon it"),
 ];
 
 /// Each outcome with its tone and its label, the worst first.
@@ -43,9 +47,12 @@ const OUTCOMES: [(SimulatedOutcome, Tone, &str); 3] = [
 
 pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
     admin.require_federation("federation to simulate")?;
-    let request: SimulateQuery = query.parse(&["offset"])?;
-    let offset = query.offset()?;
-    let Pools { clusters, external_targets, .. } = Pools::read(&admin, None).await?;
+    let form = scenario_form(&Pools::read(&admin, None).await?, &query);
+    let result = preview(&admin, &query).await.unwrap_or_else(|error| widgets::error(&error));
+    Ok(View::new("What if", html! {}).fixed(html! { (form) (result) }))
+}
+
+fn scenario_form(Pools { clusters, external_targets, .. }: &Pools, query: &Query) -> Markup {
     let mut regions: Vec<&str> = clusters.iter().filter_map(|cluster| cluster.region.as_deref()).collect();
     regions.sort_unstable();
     regions.dedup();
@@ -64,43 +71,70 @@ pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
             }
         }
     };
-    let text = |label: &str, key: &str| {
-        html! { label data-actions="drain undrain" { (label) input name=(key) value=(query.get(key)) placeholder="All" size="12"; } }
+    let text = |label: &str, key: &str, default: &str, actions: &str| {
+        html! { label data-actions=(actions) { (label) input name=(key) value=(query.get(key)) placeholder=(default) size="10"; } }
     };
-    let form = html! {
-        form.card.controls #scenario action=(PATH) {
+    // After Back, the browser must not restore values that differ from those of the preview.
+    html! {
+        form.card.controls #scenario action=(PATH) autocomplete="off" {
             (select("Cluster", "cluster", "Choose…", &pools, None))
             (select("Or region", "region", "Choose…", &regions, Some("fail")))
             label {
                 "What happens"
                 select name="action" {
-                    @for (action, value, label) in ACTIONS { option value=(value) selected[action == request.action] { (label) } }
+                    @for (value, label) in ACTIONS { option value=(value) selected[value == query.get("action")] { (label) } }
                 }
             }
             (select("Send traffic to", "to", "The other pools", &pools, Some("drain")))
-            (text("Namespaces", "namespaces"))
-            (text("Records", "records"))
+            (text("Namespaces", "namespaces", "All", "drain undrain"))
+            (text("Records", "records", "All", "drain undrain"))
+            (text("Duration", "over", "10m", "drain"))
+            (text("TTL meanwhile", "ttl", "5s", "drain"))
             button.primary { "Preview" }
         }
-    };
-    let result = if request.cluster.is_empty() && request.region.is_empty() {
-        html! { div.card { (widgets::empty("Choose a cluster or a region", "A preview changes nothing and sends no probes.")) } }
-    } else {
-        match simulate::simulate(&admin, request.clone()).await {
-            Ok(simulation) => html! {
-                p #outdated .banner.warn hidden {
-                    (Tone::Warn.icon())
-                    span { "Answers have changed since this preview. " a href=(query.with(PATH, "offset", "")) { "Compute it again" } }
-                }
-                @if request.action == Action::Drain { (blocked_warning(&simulation)) }
-                (summary(&simulation, &query))
-                (confirmation(&admin, &request))
-                (affected_names(&simulation, offset, &query))
-            },
-            Err(error) => widgets::error(&error),
+    }
+}
+
+fn parse_scenario(query: &Query) -> Result<SimulateQuery> {
+    let mut request: SimulateQuery = query.parse(&["offset", "ttl"])?;
+    if !request.cluster.is_empty() && !request.region.is_empty() {
+        return Err(ApiError::invalid("region", "choose either a cluster or a region"));
+    }
+    if !query.get("ttl").is_empty() {
+        let seconds = parse::seconds(query.get("ttl"));
+        let seconds = seconds.map_err(|error| ApiError::invalid("ttl", OneLine(&error.message)).help(&error.help))?;
+        request.ttl = Some(seconds);
+    }
+    Ok(request)
+}
+
+async fn preview(admin: &Admin, query: &Query) -> Result<Markup> {
+    let request = parse_scenario(query)?;
+    let offset = query.offset()?;
+    if request.cluster.is_empty() && request.region.is_empty() {
+        let hint = widgets::empty("Choose a cluster or a region", "A preview changes nothing and sends no probes.");
+        return Ok(html! { div.card { (hint) } });
+    }
+    let simulation = simulate::simulate(admin, request.clone()).await?;
+    let drains = if request.action == Action::Undrain { selected_drains(admin, &request).await? } else { Vec::new() };
+    Ok(html! {
+        p #outdated .banner.warn hidden {
+            (Tone::Warn.icon())
+            span { "Answers have changed since this preview. " a href=(query.with(PATH, "offset", "")) { "Compute it again" } }
         }
-    };
-    Ok(View::new("What if", html! {}).fixed(html! { (form) (result) }))
+        @if request.action == Action::Fail { p.summary #model { (FAILURE_MODEL) } }
+        @if request.action == Action::Drain { (blocked_warning(&simulation)) }
+        (summary(&simulation, query))
+        (confirmation(admin, &request, &drains))
+        (affected_names(&simulation, offset, query))
+    })
+}
+
+/// Returns the drains that an undrain would end.
+async fn selected_drains(admin: &Admin, request: &SimulateQuery) -> Result<Vec<DrainSummary>> {
+    let SimulateQuery { cluster, namespaces, records, .. } = request.clone();
+    let scope = DrainRequest { namespaces, records, ..DrainRequest::default() };
+    admin.view(move |state| scope.matching_drains(&cluster, state.engine())).await
 }
 
 /// Says that a drain will not finish, if some names have no other healthy pool.
@@ -229,25 +263,24 @@ fn affected_names(simulation: &Simulation, offset: usize, query: &Query) -> Mark
     }
 }
 
-fn confirmation(admin: &Admin, request: &SimulateQuery) -> Markup {
+fn confirmation(admin: &Admin, request: &SimulateQuery, ended_drains: &[DrainSummary]) -> Markup {
     let SimulateQuery { action, cluster, namespaces, records, to, over, ttl, .. } = request;
     let (method, route, verb, effect) = match action {
         Action::Fail => return html! {},
         Action::Drain => ("POST", "drain", "Drain", "The traffic moves in steps, once the current TTL has expired."),
-        Action::Undrain => ("DELETE", "drain", "Undrain", "The traffic returns at once."),
+        Action::Undrain => ("DELETE", "drain", "Undrain", "These drains end, and their traffic returns at once."),
         Action::Cordon => {
             ("POST", "cordon", "Cordon", "It leaves all answers at once, even where it is the last cluster.")
         }
         Action::Uncordon => ("DELETE", "cordon", "Uncordon", "It returns to the answers at once if it is healthy."),
     };
     let route = format!("/api/v1/clusters/{}/{route}", utf8_percent_encode(cluster, NON_ALPHANUMERIC));
+    let over = over.map(|over| over.to_string()).unwrap_or_default();
+    let ttl = ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
+    let to = to.as_deref().unwrap_or_default();
     let route =
-        link(&route, &[("namespaces", namespaces), ("records", records), ("to", to.as_deref().unwrap_or_default())]);
+        link(&route, &[("namespaces", namespaces), ("records", records), ("to", to), ("over", &over), ("ttl", &ttl)]);
     let fields = html! {
-        @if *action == Action::Drain {
-            label { "Duration" input name="over" value=[over] placeholder="10m" size="6"; }
-            label { "TTL in seconds" input name="ttl" value=[ttl] placeholder="5" size="6"; }
-        }
         @if admin.host_for(None).is_ok_and(|host| host.is_some()) {
             label {
                 "Applies to"
@@ -259,8 +292,32 @@ fn confirmation(admin: &Admin, request: &SimulateQuery) -> Markup {
         "Confirm",
         &html! {
             p { (effect) @if admin.host.as_ref().is_some_and(|host| !host.may_write) { " This affects only this replica." } }
+            @if !ended_drains.is_empty() {
+                ul #drains { @for drain in ended_drains { (ended_drain(drain, ended_drains.len() > 1)) } }
+            }
             (widgets::confirmation(method, &route, &format!("{verb} {cluster}"), &fields))
-            p.note { a href=(link("/ui/names", &[("cluster", cluster)])) { "Follow its names" } " or " a href="/" { "the overview" } }
+            p.note {
+                "Follow " a href=(link("/ui/cluster", &[("name", cluster)])) { "the progress" }
+                " or " a href=(link("/ui/names", &[("cluster", cluster)])) { "its names" }
+            }
         },
     )
+}
+
+fn ended_drain(drain: &DrainSummary, has_others: bool) -> Markup {
+    let join = |entries: &BTreeSet<Arc<str>>| entries.iter().cloned().collect::<Vec<_>>().join(",");
+    let namespaces = join(&drain.namespaces);
+    let records = join(&drain.records);
+    let only_this = link(
+        PATH,
+        &[("action", "undrain"), ("cluster", &drain.cluster), ("namespaces", &namespaces), ("records", &records)],
+    );
+    html! {
+        li {
+            (drain)
+            @if let DrainSource::File { .. } = drain.source { " stays, because " (drain.source.advice()) }
+            // A request without namespaces and records selects all drains.
+            @else if has_others && !drain.is_whole() { " " a href=(only_this) { "End only this one" } }
+        }
+    }
 }

@@ -252,9 +252,10 @@ pub(super) fn empty(title: &str, text: &str) -> Markup {
     html! { div.empty { strong { (title) } p { (prose(text)) } } }
 }
 
+/// Renders an error. If a form has the field that it is about, the script moves it there.
 pub(super) fn error(error: &ApiError) -> Markup {
     html! {
-        div.banner.bad role="alert" {
+        div.banner.bad role="alert" data-parameter=[&error.parameter] {
             (Tone::Bad.icon())
             div { strong { (prose(&error.error)) } @if let Some(help) = &error.help { p { (prose(help)) } } }
         }

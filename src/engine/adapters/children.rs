@@ -9,10 +9,10 @@ use mcdns_model::{
 
 /// The parent and the name of each child, by kind and cluster. Most parents have one child, so they get no set of
 /// their own.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Children(SortedMap<(ResourceKind, Scope), SortedSet<Child>>);
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Child {
     parent: NamespacedName,
     name: Arc<str>,

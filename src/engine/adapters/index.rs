@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// The engine's state for discovery.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Discovery {
     pub(crate) options: DiscoveryOptions,
     pub(crate) imports: Imports,
@@ -70,7 +70,7 @@ pub(crate) struct Discovery {
 }
 
 /// What is kept of an [`Output`].
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Derived {
     records: Box<[(RecordId, ClusterName)]>,
     client_policies: Box<[(RecordId, ClusterName)]>,

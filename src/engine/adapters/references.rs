@@ -22,7 +22,7 @@ pub(super) enum Reference {
 }
 
 /// The objects that have each reference.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct References(SortedMap<(Scope, Reference), SortedSet<NamespacedName>>);
 
 impl References {

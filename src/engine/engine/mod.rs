@@ -9,6 +9,7 @@ mod check_inputs;
 mod checks;
 mod commands;
 mod memory;
+mod release_preview;
 mod staged;
 mod step;
 mod transitions;
@@ -22,7 +23,10 @@ use std::{
 use mcdns_model::{RecordId, holders::NameMemory, view::View};
 
 use self::check_inputs::CheckIndex;
-pub use self::memory::Memory;
+pub use self::{
+    memory::Memory,
+    release_preview::{ReleasePreview, ReleasedName},
+};
 use crate::{
     facts::Facts,
     guard::{Guard, GuardReader},

@@ -124,6 +124,11 @@ impl Facts {
         Self { model, clusters, ..Self::new(&setup) }
     }
 
+    /// Completes a copy of `original`, so that changes of discovered objects take effect in it.
+    pub(crate) fn copy_discovery(&mut self, original: &Self) {
+        self.discovery.clone_from(&original.discovery);
+    }
+
     pub(crate) fn member_selector(&self) -> &LabelSelector {
         &self.member_selector
     }

@@ -138,6 +138,19 @@ impl Guard {
         Self { holds, ..Self::default() }
     }
 
+    /// Copies the whole state, if the checksum is that of held objects or of a held version of a Domain.
+    pub(crate) fn copy_for_release(&self, checksum: &str) -> Option<Self> {
+        let Holds { held, versions, .. } = &self.holds;
+        let is_held = held.values().any(|hold| hold.checksum == checksum)
+            || versions.iter().any(|version| version.checksum == checksum);
+        is_held.then(|| Self {
+            holds: self.holds.clone(),
+            counts: self.counts.clone(),
+            domains: self.domains.clone(),
+            edits: Vec::new(),
+        })
+    }
+
     /// Returns the objects that have vanished from members. Those that are held only along with their KubeFedCluster
     /// are left out, because they may well exist.
     pub(crate) fn held_in_members(&self) -> HeldObjects {

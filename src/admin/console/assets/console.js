@@ -59,6 +59,20 @@ async function askForToken(reason) {
   return token !== "";
 }
 
+/**
+ * Replaces only the nodes that differ, so that text selected in the others stays selected.
+ * @param {ChildNode} current @param {ChildNode} next
+ */
+function patch(current, next) {
+  if (current.isEqualNode(next)) return;
+  const children = [...next.childNodes];
+  if (children.length !== current.childNodes.length || !current.cloneNode().isEqualNode(next.cloneNode())) {
+    current.replaceWith(next);
+    return;
+  }
+  for (const [index, child] of children.entries()) patch(current.childNodes[index], child);
+}
+
 /** Replaces an element by its new version, and keeps the focus and open sections. @param {Document} page @param {string} id */
 function replace(page, id) {
   const [current, next] = [document.getElementById(id), page.getElementById(id)];
@@ -67,14 +81,14 @@ function replace(page, id) {
     page.getElementById(details.id)?.toggleAttribute("open", details.open);
   }
   labelCopyButtons(next);
-  if (current.isEqualNode(next)) return;
   /** @param {Element} root */
   const focusable = (root) => [.../** @type {NodeListOf<HTMLElement>} */ (root.querySelectorAll("a, summary, .copy"))];
   const focused = focusable(current).find((element) => element === document.activeElement);
   /** @param {HTMLElement} element */
   const identity = (element) => element.getAttribute("href") ?? element.dataset.copy ?? element.parentElement?.id;
-  current.replaceWith(next);
-  if (focused) focusable(next).find((element) => identity(element) === identity(focused))?.focus({ preventScroll: true });
+  patch(current, next);
+  if (!focused || focused.isConnected) return;
+  focusable(part(id)).find((element) => identity(element) === identity(focused))?.focus({ preventScroll: true });
 }
 
 /** Fetches this page again. */
@@ -100,11 +114,8 @@ async function update() {
   if (isUpdating) return;
   isUpdating = true;
   while (isUpdateWanted && !document.hidden && document.querySelector("#live, #retry")) {
-    // Replacing text would undo its selection.
-    if (document.getSelection()?.isCollapsed !== false || document.activeElement instanceof HTMLInputElement) {
-      isUpdateWanted = false;
-      await load().catch(() => showConnection("disconnected"));
-    }
+    isUpdateWanted = false;
+    await load().catch(() => showConnection("disconnected"));
     await sleep(UPDATE_PAUSE);
   }
   isUpdating = false;
@@ -233,7 +244,6 @@ function copyBySelection(button, command) {
   if (!code) return false;
   document.getSelection()?.selectAllChildren(code);
   const isCopied = document.execCommand("copy");
-  // A selection would pause the updates of the page.
   if (isCopied) document.getSelection()?.removeAllRanges();
   return isCopied;
 }
@@ -268,15 +278,29 @@ function showScenarioFields() {
   }
 }
 
+/** A scenario has either a cluster or a region. @param {HTMLFormElement} form @param {EventTarget | null} changed */
+function clearOtherPlace({ cluster, region }, changed) {
+  if (changed === cluster) region.value = "";
+  if (changed === region) cluster.value = "";
+}
+
+/** Moves an error to the field that it is about. The server has left the refused values out of the form. */
+function showErrorAtField() {
+  const error = document.querySelector("[data-parameter]");
+  const fields = [.../** @type {NodeListOf<HTMLInputElement>} */ (document.querySelectorAll(".controls label [name]"))];
+  const invalid = fields.find((field) => field.name === error?.getAttribute("data-parameter"));
+  if (!error || !invalid || invalid.disabled) return;
+  const query = new URLSearchParams(location.search);
+  for (const field of fields) field.value = query.get(field.name) ?? field.value;
+  invalid.ariaInvalid = "true";
+  invalid.after(error);
+  invalid.focus();
+}
+
 /** Sets up the content of a page. */
 function prepare() {
   showScenarioFields();
-  const lazy = document.querySelector("[data-source]");
-  if (!lazy) return;
-  fetchPage(lazy.getAttribute("data-source") ?? "").then(
-    (page) => replace(page, lazy.id),
-    () => showConnection("disconnected"),
-  );
+  showErrorAtField();
 }
 
 /** @param {string | null} theme `light`, `dark`, or none for that of the system. */
@@ -311,6 +335,7 @@ document.addEventListener("submit", (event) => {
 document.addEventListener("input", ({ target }) => {
   const form = target instanceof Element ? target.closest("form") : null;
   if (form?.id === "scenario") {
+    clearOtherPlace(form, target);
     showScenarioFields();
     // The confirmation belongs to the preview that is shown, not to the changed form.
     document.querySelector(".confirm")?.closest("section")?.remove();
@@ -333,6 +358,8 @@ document.addEventListener("keydown", (event) => {
 
 document.addEventListener("visibilitychange", () => (document.hidden ? stream.abort("hidden") : update()));
 window.addEventListener("pagehide", () => stream.abort("hidden"));
+// A page from the back/forward cache has the form as it was left, which need not match its preview.
+window.addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
 
 document.addEventListener("DOMContentLoaded", async () => {
   applyTheme(localStorage.getItem("theme"));

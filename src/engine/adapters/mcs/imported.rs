@@ -17,7 +17,7 @@ use mcdns_model::{
 pub(super) type Exporters = SortedMap<ClusterName, BTreeSet<Box<[u8]>>>;
 
 /// The records of one `ServiceImport`, whatever the state of its exporters.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Import {
     pub(crate) names: BTreeMap<OwnerName, Vec<Rrset>>,
     /// For each name that all exporters share, which cluster each record comes from.
@@ -39,7 +39,7 @@ impl Import {
 }
 
 /// The names of all imports, and those that the engine has yet to serve.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Imports {
     names: SortedMap<(ClusterName, NamespacedName), Import>,
     by_exporter: SortedMap<ClusterName, SortedSet<(ClusterName, NamespacedName)>>,
