@@ -185,7 +185,7 @@ pub fn add_answers<'d>(
     let is_ready = knows_zones || snapshot.zones().len() > 0;
     let condition = if is_ready { Condition::Ready } else { Condition::NotReady };
     let answers = types.into_iter().map(|asked| answer(snapshot, condition, name, asked, client)).collect();
-    let traffic = view.explain_traffic(name, clients, client);
+    let traffic = view.for_client(clients, client).explain_traffic(name);
     ExplainedName {
         view: views::name_of(view),
         answers,

@@ -207,7 +207,7 @@ pub(crate) fn of_clusters(
     }
     for (key, record) in affected_records(health, namespace) {
         for (pool, _) in record.failing_pools().filter(|(_, fault)| fault.is_cluster_outage()) {
-            if let Some(index) = outage_of.get(&pool.health.name) {
+            if let Some(index) = outage_of.get(&pool.health.id.cluster) {
                 outages[*index].add(key, record, Some(pool), unpublished);
             }
         }
@@ -266,7 +266,7 @@ fn of_workloads(
             let mut outage = Outage::new(since, BTreeSet::new());
             for (key, record, severity, pool) in failures {
                 outage.add(key, record, pool, unpublished);
-                outage.clusters.extend(pool.map(|pool| pool.health.name.clone()));
+                outage.clusters.extend(pool.map(|pool| pool.health.id.cluster.clone()));
                 if record.state == WorkloadState::Down {
                     outage.severity = outage.severity.min(severity);
                 }
@@ -338,7 +338,7 @@ impl Outage {
         let effect = match record.state {
             WorkloadState::Down if record.is_partly_down() => Effect::PartlyDown,
             WorkloadState::Down => Effect::Down,
-            _ if pool.is_some_and(|pool| pool.health.is_served) => Effect::StillServed,
+            _ if pool.is_some_and(|pool| pool.health.is_served()) => Effect::StillServed,
             _ if unpublished.records.contains(key) => {
                 self.is_uncertain |= unpublished.is_uncertain;
                 Effect::StillServed

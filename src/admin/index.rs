@@ -272,7 +272,7 @@ impl ViewIndex {
         let mut failing = HashMap::<_, bool>::new();
         for (key, record) in &self.records {
             for pool in &record.summary.usage.pools {
-                *failing.entry((&*pool.name, key.without_host())).or_default() |= pool.is_down;
+                *failing.entry((&*pool.id.cluster, key.without_host())).or_default() |= pool.is_down;
             }
         }
         let mut counts = HashMap::<_, ClusterWorkloads>::new();
@@ -313,7 +313,7 @@ impl Totals {
     fn add(&mut self, record: &RecordSummary) {
         *self.states.entry(record.usage.state).or_default() += record.names.len();
         for pool in &record.usage.pools {
-            let total = self.pools.entry(pool.name.clone()).or_default();
+            let total = self.pools.entry(pool.id.cluster.clone()).or_default();
             total.parts += u64::from(pool.parts);
             total.records += 1;
             total.down += usize::from(pool.is_down);
@@ -323,12 +323,12 @@ impl Totals {
     fn remove(&mut self, record: &RecordSummary) {
         *self.states.entry(record.usage.state).or_default() -= record.names.len();
         for pool in &record.usage.pools {
-            let Some(total) = self.pools.get_mut(&pool.name) else { continue };
+            let Some(total) = self.pools.get_mut(&pool.id.cluster) else { continue };
             total.parts -= u64::from(pool.parts);
             total.records -= 1;
             total.down -= usize::from(pool.is_down);
             if total.records == 0 {
-                self.pools.remove(&pool.name);
+                self.pools.remove(&pool.id.cluster);
             }
         }
     }

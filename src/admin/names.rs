@@ -194,7 +194,10 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
             && query.workload.is_none_or(|state| workload_state(record) == state)
             && in_state.as_ref().is_none_or(|records| records.contains(&record.key))
             && query.namespace.as_deref().is_none_or(|namespace| *record.key.name.namespace == *namespace)
-            && query.cluster.as_deref().is_none_or(|cluster| usage.pools.iter().any(|pool| *pool.name == *cluster))
+            && query
+                .cluster
+                .as_deref()
+                .is_none_or(|cluster| usage.pools.iter().any(|pool| *pool.id.cluster == *cluster))
             && failing.as_ref().is_none_or(|failing| failing.contains(&record.key))
     };
     let mut found = Vec::new();
@@ -223,7 +226,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
             _ => global_pools(&record.summary.usage.pools),
         });
         let by_set = record.map_or(&[][..], |record| record.summary.usage.pools_by_set());
-        let has_sets = by_set.iter().any(|pool| pool.set.is_some());
+        let has_sets = by_set.iter().any(|pool| pool.id.set.is_some());
         NameSummary {
             name: name.clone(),
             record: record.map(|record| record.title.clone()),
@@ -243,8 +246,8 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
 /// Returns the pools of a record, with their shares at its global name or hosts.
 fn global_pools(pools: &[PoolUsage]) -> Vec<PoolSummary> {
     let pools = pools.iter().map(|pool| PoolSummary {
-        name: pool.name.to_string(),
-        set: pool.set.as_deref().map(str::to_owned),
+        name: pool.id.cluster.to_string(),
+        set: pool.id.set.as_deref().map(str::to_owned),
         share: f64::from(pool.parts) * 100.0 / f64::from(RecordUsage::WHOLE),
         down: pool.is_down,
         passes_check: pool.passes_check,
@@ -319,8 +322,9 @@ pub(crate) async fn detail(
             let mut explanation = explain::at_server(state, &engine, &name);
             explanation.hints.extend(state.engine().inspect().view_hints(&name));
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
-            detail.traffic = engine.explain_traffic(&name, state.clients(), client);
-            detail.routing = engine.routing(&name, state.clients(), client);
+            let for_client = engine.for_client(state.clients(), client);
+            detail.traffic = for_client.explain_traffic(&name);
+            detail.routing = for_client.routing(&name);
             let changes = crate::explain::changes_behind(state, &name);
             detail.history = changes.iter().take(RECENT_CHANGES).map(|change| Changed::from(&**change)).collect();
             Ok(detail)

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Observation ─► guard ─► facts ─► traffic ─► layer ─► Update
-//!                                                 └────► inspect: findings, statuses ─► output: answers, names
+//!                                                 └────► report ─► inspect: findings, statuses ─► output: answers, names
 //! ```
 //!
 //! An *observation* says that one object was created, changed or deleted. `guard` holds back mass deletions, `facts`
@@ -16,7 +16,8 @@
 //! * `guard` holds back mass deletions. It runs first, but needs `facts` to count the existing objects.
 //! * `traffic` applies policies, health and drains.
 //! * `layer` decides who owns each name, and builds the snapshot of one split-horizon view.
-//! * `inspect` derives findings, statuses and explanations.
+//! * `report` says what one workload answers and why, as plain data.
+//! * `inspect` derives findings, statuses and explanations from those reports.
 //! * `output` provides one view to the DNS server and the publishers. Only a `ServedView` has a snapshot and names to
 //!   publish.
 //! * `engine` calls the modules in order.
@@ -36,6 +37,7 @@ mod layer;
 mod names;
 mod options;
 mod output;
+mod report;
 mod simulation;
 mod store;
 mod traffic;
@@ -47,12 +49,12 @@ pub use engine::{Engine, Memory, ReleasePreview, ReleasedName};
 pub use facts::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Facts, OwnReading};
 pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, SharedHolds};
 pub use inspect::{
-    AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector,
-    LevelRouting, NameRouting, PinOutlook, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus,
-    RecordSummary, StepExplanation, TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
+    AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector, NameRouting,
+    PinOutlook, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
+    TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
 };
-pub use inspect::{PoolHealth, RecordHealth, ServedWorkloads, UnaddressedServer};
-pub use layer::{HolderRole, NameState, PoolUsage, RecordUsage};
+pub use inspect::{RecordHealth, ServedWorkloads, UnaddressedServer};
+pub use layer::{HolderRole, NameState, PoolRole, PoolUsage, RecordUsage};
 pub use names::NameSet;
 pub use options::{
     DynamicRecords, EmptyLevels, FAILOVER_TTL, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
@@ -60,6 +62,7 @@ pub use options::{
 };
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
+pub use report::{LevelRouting, StepExplanation};
 pub use simulation::{
     Detection, MemberChecks, PublisherSurvival, PublishingEstimate, ReadinessTimes, Scenario, SimulatedCheck,
     SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival, UncheckedWarning, UnknownLocation,

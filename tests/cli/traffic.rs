@@ -4,7 +4,6 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::traffic::{AddressVerdict, ProbeResult, Vote};
 use mcdns_sources::directory::{self, Directory};
@@ -284,7 +283,7 @@ fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
         None,
     );
 
-    let explained = json!(engine.inspect().explain_traffic(&WEB.parse().unwrap(), &ClientMap::default(), None));
+    let explained = json!(engine.inspect().explain_traffic(&WEB.parse().unwrap()));
     assert_eq!(
         explained["differences"],
         json!(["192.0.2.90 (vm-1) is published, but this server does not answer with it"])

@@ -6,10 +6,11 @@ use std::{
 };
 
 use maud::{Markup, html};
+use mcdns_engine::PoolRole;
 use mcdns_model::{
     Timestamp,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
-    traffic::pool_label,
+    traffic::PoolId,
     units::clock_time,
 };
 use mcdns_runtime::now;
@@ -21,7 +22,7 @@ use super::{
 use crate::{
     Admin,
     monitor::{
-        health::{PoolRole, TrackedRecord},
+        health::TrackedRecord,
         samples::{INTERVAL, SPAN_SECONDS, Shares},
     },
     timeline::TimelineItem,
@@ -201,18 +202,17 @@ fn swatch(class: &str) -> Markup {
 /// One band for each pool of a record, coloured by its role at each time. Pools that have changed come first.
 pub(super) fn pool_bands(record: &TrackedRecord, events: &[TimelineItem]) -> Markup {
     let axis = TimeAxis::until_now(record.known_since);
-    let changed: BTreeSet<_> =
-        record.changes.iter().map(|change| (&*change.pool, change.set.as_deref())).collect_btree();
-    let current = record.pools.iter().map(|pool| (&*pool.health.name, pool.health.set.as_deref()));
+    let changed: BTreeSet<_> = record.changes.iter().map(|change| &change.pool).collect_btree();
+    let current = record.pools.iter().map(|pool| &pool.health.id);
     let pools: Vec<_> = changed.iter().copied().chain(current.filter(|pool| !changed.contains(pool))).collect();
     html! {
         section.card #bands {
             h2 { "Health of the pools" }
             div.bands {
-                @for (pool, set) in pools.iter().take(MAX_BANDS) {
-                    @let events: Vec<_> = events.iter().filter(|event| event.clusters.iter().any(|name| name == pool)).cloned().collect();
-                    (widgets::set_link(pool, *set))
-                    (axis.chart(&format!("Health of {}", pool_label(pool, *set)), &band(axis, record, pool, *set), &events))
+                @for pool in pools.iter().take(MAX_BANDS) {
+                    @let events: Vec<_> = events.iter().filter(|event| event.clusters.iter().any(|name| **name == *pool.cluster)).cloned().collect();
+                    (widgets::set_link(&pool.cluster, pool.set.as_deref()))
+                    (axis.chart(&format!("Health of {pool}"), &band(axis, record, pool), &events))
                 }
                 (axis.labels())
             }
@@ -225,10 +225,9 @@ pub(super) fn pool_bands(record: &TrackedRecord, events: &[TimelineItem]) -> Mar
     }
 }
 
-fn band(axis: TimeAxis, record: &TrackedRecord, pool: &str, set: Option<&str>) -> Markup {
-    let changes = record.changes.iter().filter(|change| *change.pool == *pool && change.set.as_deref() == set);
-    let mut all = record.pools.iter().map(|one| &one.health);
-    let current = all.find(|one| *one.name == *pool && one.set.as_deref() == set).map(PoolRole::of);
+fn band(axis: TimeAxis, record: &TrackedRecord, pool: &PoolId) -> Markup {
+    let changes = record.changes.iter().filter(|change| change.pool == *pool);
+    let current = record.pools.iter().find(|other| other.health.id == *pool).map(|pool| pool.health.role());
     let mut periods = Vec::new();
     let mut start = record.known_since;
     for (end, role) in changes.map(|change| (change.at, change.before)).chain([(axis.end, current)]) {

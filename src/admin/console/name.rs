@@ -72,7 +72,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
                 @if let Some(view) = &detail.view { " in view " (view) }
                 @if let Some(record) = &tracked && record.state == state && state != WorkloadState::Healthy {
                     " since " (widgets::time(record.since))
-                    @let faults = record.failing_pools().map(|(pool, fault)| fault.brief().about(&pool.health.label()));
+                    @let faults = record.failing_pools().map(|(pool, fault)| fault.brief().about(&pool.health.id.to_string()));
                     @if record.failing_pools().next().is_some() { ": " (abridged(faults, SHOWN, "; ")) }
                 }
             }

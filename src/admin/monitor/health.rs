@@ -8,8 +8,13 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{ClusterCheck, ClusterState, PoolHealth, RecordHealth, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp, collections::SortedMap, health::ClusterPhase, traffic::PoolState};
+use mcdns_engine::{ClusterCheck, ClusterState, PoolRole, PoolUsage, RecordHealth, RecordUsage, WorkloadState};
+use mcdns_model::{
+    ClusterName, RecordId, Timestamp,
+    collections::SortedMap,
+    health::ClusterPhase,
+    traffic::{PoolId, PoolState},
+};
 use mcdns_runtime::{Commit, State};
 
 use super::samples::SPAN_SECONDS;
@@ -55,27 +60,17 @@ pub(crate) struct TrackedRecord {
 
 #[derive(Debug, Clone)]
 pub(crate) struct TrackedPool {
-    pub(crate) health: PoolHealth,
+    pub(crate) health: PoolUsage,
     /// When its role last changed, or its fault began.
     pub(crate) since: Timestamp,
     /// When it last entered or left the answers.
     moved_at: Timestamp,
 }
 
-/// What a pool does for a record, as the page of a name draws it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PoolRole {
-    Serving,
-    Standby,
-    Failing,
-    TakenOut,
-}
-
 #[derive(Debug, Clone)]
 pub(crate) struct PoolChange {
     pub(crate) at: Timestamp,
-    pub(crate) pool: ClusterName,
-    pub(crate) set: Option<Arc<str>>,
+    pub(crate) pool: PoolId,
     /// `None` if it was no pool of the record before.
     pub(crate) before: Option<PoolRole>,
 }
@@ -86,18 +81,6 @@ pub(crate) struct HealthChanges {
     pub(crate) has_read_clusters: bool,
     /// Each changed record with its previous health; `None` if the record is new.
     pub(crate) records: Vec<(RecordId, Option<RecordHealth>)>,
-}
-
-impl PoolRole {
-    pub(crate) fn of(pool: &PoolHealth) -> Self {
-        match pool.fault {
-            _ if pool.is_cordoned_or_drained => Self::TakenOut,
-            Some(PoolState::FailbackDelayed | PoolState::AwaitsFailback) => Self::Standby,
-            Some(_) => Self::Failing,
-            None if pool.is_served => Self::Serving,
-            None => Self::Standby,
-        }
-    }
 }
 
 impl Health {
@@ -209,7 +192,8 @@ impl Health {
 
     /// Returns the records for which one of these pools fails.
     pub(crate) fn failing_in(&self, pools: &BTreeSet<&str>) -> HashSet<RecordId> {
-        let fails = |record: &TrackedRecord| record.failing_pools().any(|(pool, _)| pools.contains(&*pool.health.name));
+        let fails =
+            |record: &TrackedRecord| record.failing_pools().any(|(pool, _)| pools.contains(&*pool.health.id.cluster));
         self.records.iter().filter(|(_, record)| fails(record)).map(|(key, _)| key.clone()).collect()
     }
 
@@ -241,7 +225,7 @@ impl TrackedRecord {
     }
 
     pub(crate) fn has_pool(&self, name: &str) -> bool {
-        self.pools.iter().any(|pool| *pool.health.name == *name)
+        self.pools.iter().any(|pool| *pool.health.id.cluster == *name)
     }
 
     /// Whether only the clients of some locations get no healthy pool.
@@ -251,7 +235,7 @@ impl TrackedRecord {
 
     /// Returns the pools that have a fault, with that fault.
     pub(crate) fn failing_pools(&self) -> impl Iterator<Item = (&TrackedPool, PoolState)> {
-        self.pools.iter().filter_map(|pool| Some((pool, pool.health.fault?)))
+        self.pools.iter().filter_map(|pool| Some((pool, pool.health.problem()?)))
     }
 
     /// When a failing or cordoned pool last left the answers; `None` if none has, or if no other pool took over.
@@ -261,9 +245,13 @@ impl TrackedRecord {
         }
         let left = self
             .failing_pools()
-            .filter(|(pool, fault)| !pool.health.is_served && *fault != PoolState::PrivateAddresses);
+            .filter(|(pool, fault)| !pool.health.is_served() && *fault != PoolState::PrivateAddresses);
+        let active = RecordUsage::active_tier(self.pools.iter().map(|pool| &pool.health));
         // A standby leaves only the names of its region and availability zones, when its fault begins.
-        left.map(|(pool, _)| if pool.health.is_preferred { pool.moved_at } else { pool.since }).max()
+        left.map(
+            |(pool, _)| if active.is_none_or(|active| pool.health.tier <= active) { pool.moved_at } else { pool.since },
+        )
+        .max()
     }
 
     /// When the most recent of its current faults began.
@@ -283,29 +271,22 @@ impl TrackedRecord {
     }
 
     fn change_to(&mut self, health: RecordHealth, failed_at: Timestamp, now: Timestamp) {
-        let mut before: SortedMap<_, _> =
-            self.pools.iter().map(|pool| ((pool.health.name.clone(), pool.health.set.clone()), pool)).collect();
+        let mut before: SortedMap<_, _> = self.pools.iter().map(|pool| (&pool.health.id, pool)).collect();
         let mut pools = Vec::with_capacity(health.pools.len());
         for health in health.pools {
-            let known = before.remove(&(health.name.clone(), health.set.clone()));
-            let role = known.map(|known| PoolRole::of(&known.health));
-            if role != Some(PoolRole::of(&health)) {
-                self.changes.push(PoolChange {
-                    at: now,
-                    pool: health.name.clone(),
-                    set: health.set.clone(),
-                    before: role,
-                });
+            let known = before.remove(&health.id);
+            let role = known.map(|known| known.health.role());
+            if role != Some(health.role()) {
+                self.changes.push(PoolChange { at: now, pool: health.id.clone(), before: role });
             }
-            let has_same_fault = |known: &&TrackedPool| known.health.fault.is_some() == health.fault.is_some();
-            let unchanged =
-                known.filter(has_same_fault).filter(|known| PoolRole::of(&known.health) == PoolRole::of(&health));
-            let unmoved = known.filter(|known| known.health.is_served == health.is_served);
+            let has_same_fault = |known: &&TrackedPool| known.health.problem().is_some() == health.problem().is_some();
+            let unchanged = known.filter(has_same_fault).filter(|known| known.health.role() == health.role());
+            let unmoved = known.filter(|known| known.health.is_served() == health.is_served());
             let moved_at = unmoved.map_or(failed_at, |known| known.moved_at);
             pools.push(TrackedPool { health, since: unchanged.map_or(failed_at, |known| known.since), moved_at });
         }
-        for ((pool, set), gone) in before {
-            self.changes.push(PoolChange { at: now, pool, set, before: Some(PoolRole::of(&gone.health)) });
+        for (pool, gone) in before {
+            self.changes.push(PoolChange { at: now, pool: pool.clone(), before: Some(gone.health.role()) });
         }
         if self.state != health.state {
             self.since = failed_at;

@@ -3,7 +3,6 @@
 //! The index has none of these names, because each Service has one for every region and availability zone. So they are
 //! read from the engine, and found only by their full name.
 
-use mcdns_answer::clients::ClientMap;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{NameRouting, RecordUsage, ServedView};
 use mcdns_model::RecordId;
@@ -31,15 +30,14 @@ impl LevelName {
         let Some(Ok(name)) = terms.max_by_key(|term| term.len()).map(OwnerName::parse) else {
             return Ok(Vec::new());
         };
-        let found = admin.view(move |state| {
-            state.engine().served().filter_map(|view| Self::read(&view, &name, state.clients())).collect()
-        });
+        let found =
+            admin.view(move |state| state.engine().served().filter_map(|view| Self::read(&view, &name)).collect());
         found.await
     }
 
-    fn read(view: &ServedView<'_>, name: &OwnerName, clients: &ClientMap) -> Option<Self> {
+    fn read(view: &ServedView<'_>, name: &OwnerName) -> Option<Self> {
         let record = view.owner_of(name)?;
-        let levels = view.routing(name, clients, None)?.levels;
+        let levels = view.routing(name)?.levels;
         let level_at = |name: &OwnerName| levels.iter().find(|level| level.name == *name);
         let mut level = level_at(name).filter(|level| level.region.is_some())?;
         // With `emptyLevels: omit`, such a name does not exist.
@@ -49,7 +47,7 @@ impl LevelName {
         while let Some(above) = level.falls_back_to.as_ref().and_then(level_at) {
             level = above;
         }
-        let routing = view.routing(&level.name, clients, None)?;
+        let routing = view.routing(&level.name)?;
         Some(Self { name: name.to_string(), view: views::name_of(view), record, routing })
     }
 
@@ -59,8 +57,8 @@ impl LevelName {
             name: split.pool.clone(),
             set: None,
             share: split.actual,
-            down: usage.pools.iter().any(|pool| *pool.name == *split.pool && pool.is_down),
-            passes_check: usage.pools.iter().any(|pool| *pool.name == *split.pool && pool.passes_check),
+            down: usage.pools.iter().any(|pool| *pool.id.cluster == *split.pool && pool.is_down),
+            passes_check: usage.pools.iter().any(|pool| *pool.id.cluster == *split.pool && pool.passes_check),
         });
         pools.collect()
     }

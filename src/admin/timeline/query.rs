@@ -254,7 +254,7 @@ impl<'a> Filter<'a> {
             Reach { namespaces: self.namespace.map(Arc::from).into_iter().collect_btree(), clusters: BTreeSet::new() };
         for (key, record) in health.records.iter().filter(|(key, _)| self.has_record(key, false)) {
             reach.namespaces.insert(key.name.namespace.clone());
-            reach.clusters.extend(record.pools.iter().map(|pool| pool.health.name.clone()));
+            reach.clusters.extend(record.pools.iter().map(|pool| pool.health.id.cluster.clone()));
         }
         Some(reach)
     }

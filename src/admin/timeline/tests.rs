@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_engine::{PoolHealth, RecordHealth, WorkloadState};
+use mcdns_engine::{PoolUsage, RecordHealth, WorkloadState};
 use mcdns_model::{NamespacedName, RecordId, RecordKind, health::ClusterPhase, traffic::PoolState};
 use proptest::prelude::*;
 
@@ -34,14 +34,9 @@ fn record(pools: &[(&str, Option<PoolState>)]) -> RecordHealth {
         failing if failing == pools.len() => WorkloadState::Down,
         _ => WorkloadState::Reduced,
     };
-    let pool = |&(name, fault): &(&str, Option<PoolState>)| PoolHealth {
-        name: name.into(),
-        set: None,
-        fault,
-        is_served: fault.is_none(),
+    let pool = |&(name, fault): &(&str, Option<PoolState>)| PoolUsage {
         parts: fault.is_none().into(),
-        is_preferred: true,
-        is_cordoned_or_drained: false,
+        ..PoolUsage::unused(name.into(), fault)
     };
     RecordHealth { state, pools: pools.iter().map(pool).collect(), unserved_locations: Vec::new() }
 }
@@ -279,7 +274,7 @@ proptest! {
                     prop_assert!(is_change, "{}", item.summary);
                 }
             }
-            let failing: BTreeSet<_> = record.failing_pools().map(|(pool, _)| pool.health.name.to_string()).collect();
+            let failing: BTreeSet<_> = record.failing_pools().map(|(pool, _)| pool.health.id.cluster.to_string()).collect();
             prop_assert_eq!(left, failing);
         }
     }

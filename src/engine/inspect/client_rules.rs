@@ -1,19 +1,15 @@
 //! A client rule (`spec.clientRules` of a TrafficPolicy) gives certain clients, such as those of one country, a subset
-//! of the pools. This file reports the rules that cannot serve their clients, and explains which rule a client gets.
+//! of the pools. This file reports the rules that cannot serve their clients.
 
-use std::{collections::BTreeMap, net::IpAddr};
-
-use mcdns_answer::clients::ClientMap;
 use mcdns_model::{
     NamespacedName, RecordId,
     check::{Finding, Reason, Severity},
     collections::SortedMap,
-    geography::Country,
     traffic::{ClientRule, Policy},
 };
 
-use super::{Inspector, StepExplanation, failback::list};
-use crate::traffic::{AudienceResult, Coverage, Evaluation, RuleFault};
+use super::Inspector;
+use crate::traffic::RuleFault;
 
 impl Inspector<'_> {
     /// Returns the findings about the client rules of a policy, each with the reason of its condition.
@@ -104,92 +100,4 @@ fn fault_finding(rule: &ClientRule, fault: RuleFault, records: &[String]) -> Fin
 
 pub(super) fn severity_if_lost(rule: &ClientRule) -> Severity {
     if rule.is_strict() { Severity::Error } else { Severity::Warning }
-}
-
-impl Evaluation {
-    /// Returns the result that applies to a client at a name. The policy of its cluster applies only at the global name.
-    pub(super) fn audience_of(&self, coverage: &Coverage, map: &ClientMap, client: Option<IpAddr>) -> &AudienceResult {
-        let cluster = client.and_then(|address| map.cluster_of(address.to_canonical()).0);
-        match cluster.and_then(|cluster| self.by_cluster.get(cluster)) {
-            Some(of_cluster) if *coverage == Coverage::Global => of_cluster,
-            _ => self.rule_of(coverage, map, client).map_or(&self.general, |(_, of_rule)| of_rule),
-        }
-    }
-
-    /// Returns the rule whose pools a client gets at a name.
-    pub(super) fn rule_of(
-        &self,
-        coverage: &Coverage,
-        map: &ClientMap,
-        client: Option<IpAddr>,
-    ) -> Option<(&ClientRule, &AudienceResult)> {
-        if self.by_rule.is_empty() || matches!(coverage, Coverage::Level { .. }) {
-            return None;
-        }
-        let index = map.rule_of(&self.general.policy.client_rules, client?, |rule| !self.by_rule[rule].is_left())?;
-        self.client_rules().nth(index)
-    }
-
-    /// Says which rule a client gets; `None` if the policy has no rules.
-    pub(super) fn rule_step(
-        &self,
-        coverage: &Coverage,
-        map: &ClientMap,
-        client: Option<IpAddr>,
-    ) -> Option<StepExplanation> {
-        if self.by_rule.is_empty() {
-            return None;
-        }
-        let summary = match client {
-            _ if matches!(coverage, Coverage::Level { .. }) => {
-                "skipped at region and availability-zone names".to_owned()
-            }
-            Some(client) => self.describe_client(coverage, map, client),
-            None => {
-                let rules: Vec<_> = self.client_rules().map(|(rule, one)| describe_rule(rule, one)).collect();
-                format!("{}; the steps below are for clients without a rule", rules.join("; "))
-            }
-        };
-        let mut removed = BTreeMap::new();
-        if let Some((rule, one)) = self.rule_of(coverage, map, client) {
-            let others = self.general.pools.iter().filter(|pool| one.pools.iter().all(|own| own.name != pool.name));
-            removed.extend(others.map(|pool| (pool.name.clone(), format!("rule {} does not select it", rule.name))));
-        }
-        Some(StepExplanation { step: "clients".to_owned(), summary, removed })
-    }
-
-    fn describe_client(&self, coverage: &Coverage, map: &ClientMap, client: IpAddr) -> String {
-        let place = match map.area_of(client) {
-            Some(area) => {
-                let country = area.country().map_or("unknown", Country::code);
-                format!(" (country {country}, continent {})", area.continent().code())
-            }
-            None if self.general.policy.client_rules.iter().any(|rule| rule.clients.needs_database()) => {
-                " (country unknown)".to_owned()
-            }
-            None => String::new(),
-        };
-        let matching = map.rule_of(&self.general.policy.client_rules, client, |_| true);
-        let Some((matching, evaluation)) = matching.and_then(|index| self.client_rules().nth(index)) else {
-            return format!("{client}{place} matches no rule, and gets all pools");
-        };
-        let outcome = match self.rule_of(coverage, map, Some(client)) {
-            Some(_) if !evaluation.is_left() => describe_rule(matching, evaluation),
-            Some((next, one)) => format!("its pools are down, drained or of weight 0, so {}", describe_rule(next, one)),
-            None => "its pools are down, drained or of weight 0, so the client gets all pools".to_owned(),
-        };
-        format!("{client}{place} matches rule {}; {outcome}", matching.name)
-    }
-}
-
-fn describe_rule(rule: &ClientRule, evaluation: &AudienceResult) -> String {
-    let name = &rule.name;
-    let pools = &evaluation.active_pools();
-    match evaluation.leaving_percent {
-        100 => format!("the clients of rule {name} have left it, because its pools are down, drained or of weight 0"),
-        0 if pools.is_empty() && !evaluation.has_all_pools => format!("rule {name} waits for a cluster to be read"),
-        0 if pools.is_empty() => format!("rule {name} has no pool that can answer, so its clients get no address"),
-        0 => format!("rule {name} answers with {}", list(pools)),
-        percent => format!("rule {name} answers with {}, and a drain has moved {percent} % out of it", list(pools)),
-    }
 }

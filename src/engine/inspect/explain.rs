@@ -14,6 +14,7 @@ use crate::{
     adapters::NameTemplate,
     layer::{Claimant, WantedContent, Winner},
     options::EmptyLevels,
+    report::Clusters,
     traffic::{ClusterResult, Coverage},
 };
 
@@ -320,33 +321,21 @@ impl Inspector<'_> {
         let held = self.guard.held_conditions(&key, self.traffic.governing_policy(&key), self.layer.model());
         conditions.extend(held.iter().map(ToString::to_string));
 
-        let computed = self.layer.context().compute(&key, true).unwrap_or_default();
-        let traffic = &computed.traffic;
+        let report = self.report(&key, Clusters::All).unwrap_or_default();
         let coverage = role.coverage(name);
+        let at_name = report.at(&coverage, None);
         let outcome = |cluster: &ClusterResult| {
             let inferred = written.and_then(|_| cluster.outcome_without_status());
-            inferred.unwrap_or_else(|| traffic.outcome_at(cluster, &coverage))
+            inferred.unwrap_or_else(|| at_name.outcome_of(cluster))
         };
-        let explain = |pools| Some(self.explain_cluster(pools, outcome, self.layer.model().workload(&key)?, traffic));
-        let by_cluster = traffic.clusters.chunk_by(|one, other| one.name() == other.name());
-        let clusters: Vec<ClusterExplanation> = by_cluster.filter_map(explain).collect();
+        let explain = |pools| Some(self.explain_cluster(pools, outcome, self.layer.model().workload(&key)?, &report));
+        let clusters: Vec<ClusterExplanation> = report.by_cluster().filter_map(explain).collect();
         let state = self.layer.records().get(&key);
-        // If a policy or a drain chooses this server's answers for each query, describe those and not the plain
-        // records.
-        let is_steered = !traffic.general.is_plain && self.steered_answers(name, &coverage, &computed).is_some();
         let holds = match state.and_then(|state| state.wanted(name)) {
-            _ if is_steered => {
-                let answering = traffic.general.answering_indices(&coverage);
-                let located = traffic
-                    .general
-                    .pools
-                    .iter()
-                    .enumerate()
-                    .filter(|(index, pool)| coverage.includes(pool) || answering.contains(index))
-                    .count();
-                match answering.len() {
+            _ if report.is_steered_at(name, &coverage) && !self.layer.is_reserved(name) => {
+                match at_name.pools.iter().filter(|answer| answer.outcome.is_used()).count() {
                     0 => "empty, falls back by CNAME to the level above".to_owned(),
-                    used => format!("addresses of {used} of {located} pools"),
+                    used => format!("addresses of {used} of {} pools", at_name.candidates().count()),
                 }
             }
             Some(WantedContent::Addresses(_)) => {
@@ -386,19 +375,16 @@ impl Inspector<'_> {
         }
     }
 
-    /// Returns the record that answers a name, the name at which it does so, and which of its pools belong there.
-    pub(super) fn traffic_subject(&self, name: &OwnerName) -> Option<(RecordId, OwnerName, Coverage)> {
+    /// Returns the record that answers a name, and which of its pools belong there.
+    pub(super) fn traffic_subject(&self, name: &OwnerName) -> Option<(RecordId, Coverage)> {
         let layer = self.layer;
         if layer.is_reserved(name) || self.cut_over(name).is_some() {
             return None;
         }
         let name = if layer.winner(name).is_some() { name.clone() } else { self.wildcard_over(name)? };
         let key = layer.winner(&name)?.claimant().key();
-        let role = self.role(&name, &key);
-        let name =
-            if role == NameRole::Prefix { self.layer.records().get(&key)?.global_of(&name)?.clone() } else { name };
-        let coverage = role.coverage(&name);
-        Some((key, name, coverage))
+        let coverage = self.role(&name, &key).coverage(&name);
+        Some((key, coverage))
     }
 
     /// Returns the global name that a `dnsPrefix` name leads to.

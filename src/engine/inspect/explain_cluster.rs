@@ -9,7 +9,8 @@ use mcdns_model::{
 use super::{ClusterExplanation, Inspector};
 use crate::{
     adapters::Workload,
-    traffic::{ClusterResult, Evaluation, Outcome},
+    report::WorkloadReport,
+    traffic::{ClusterResult, Outcome},
 };
 
 impl Inspector<'_> {
@@ -19,16 +20,16 @@ impl Inspector<'_> {
         pools: &[ClusterResult],
         outcome_of: impl Fn(&ClusterResult) -> Outcome,
         workload: Workload<'_>,
-        traffic: &Evaluation,
+        report: &WorkloadReport,
     ) -> ClusterExplanation {
         let cluster = &pools[0];
         let mut clauses = Vec::new();
         for one in pools {
-            let outcome = outcome_of(one).describe(traffic.terms, self.subject_of(one, workload));
+            let outcome = outcome_of(one).describe(report.terms(), self.subject_of(one, workload));
             clauses.push(format!("{}{outcome}", set_prefix(one)));
             clauses.extend(one.load_balancer.problems.iter().map(ToString::to_string));
         }
-        clauses.extend(self.notes_on(cluster, workload, traffic));
+        clauses.extend(self.notes_on(cluster, workload, report));
         let mut reason = clauses.join("; ");
         reason.extend(workload.exporters(cluster.name()).map(|exporters| format!(" ({exporters})")));
         let site = self.facts.site_of(Some(workload), cluster.name());
@@ -56,13 +57,13 @@ impl Inspector<'_> {
     }
 
     /// Returns what does not decide the outcome, but may be worth repairing.
-    fn notes_on(&self, cluster: &ClusterResult, workload: Workload<'_>, traffic: &Evaluation) -> Vec<String> {
+    fn notes_on(&self, cluster: &ClusterResult, workload: Workload<'_>, report: &WorkloadReport) -> Vec<String> {
         let mut notes = Vec::new();
         if !cluster.is_placed() {
             return notes;
         }
         let Some(member) = self.facts.clusters().states.get(cluster.name()) else { return notes };
-        if traffic.check.is_none() && cluster.state().is_working() {
+        if !report.has_check() && cluster.state().is_working() {
             notes.extend(member.check_state().map(|check| format!("the member's check is {}", check.as_str())));
         }
         // Every discovered name depends on Services.

@@ -56,7 +56,8 @@ impl Inspector<'_> {
         let key = &finding.subject.as_ref().and_then(ObjectRef::record)?;
         match (finding.reason, &finding.cause) {
             (CheckFailing | CheckImpossible, Some(Cause::Cluster(pool))) => {
-                if self.is_cordoned_or_drained(key, pool) {
+                let is_cordoned = self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.cordoned);
+                if is_cordoned || self.has_drain(key, pool) {
                     finding.severity = Severity::Info;
                 }
                 finding.cause = self.is_lost(pool).then(|| Cause::Cluster(pool.clone()));
@@ -71,7 +72,7 @@ impl Inspector<'_> {
             NoUsableTarget => state.no_targets.is_some(),
             reason => state.findings.iter().any(|one| one.reason == reason),
         })?;
-        let pools: Vec<_> = state.usage.pools_by_set().iter().filter(|pool| !self.is_cordoned(&pool.name)).collect();
+        let pools: Vec<_> = state.usage.pools_by_set().iter().filter(|pool| !pool.is_cordoned).collect();
         let faults = pools.iter().filter_map(|pool| pool.fault).filter(|fault| *fault != PoolState::Absent);
         let has = |fault| faults.clone().any(|other| other == fault);
         let has_only = |fault| has(fault) && faults.clone().all(|one| one == fault || one == PoolState::AddressPending);
@@ -110,8 +111,9 @@ impl Inspector<'_> {
         finding.help = Some(format!("{action}{help}"));
         // A lost or cordoned cluster must not hide that the workload has failed in another one.
         let own_faults = [PoolState::NoReadyEndpoint, PoolState::HealthCheckFailing, PoolState::HopDown];
-        let own =
-            pools.iter().find_map(|pool| Some((pool.label(), pool.fault.filter(|one| own_faults.contains(one))?)));
+        let own = pools
+            .iter()
+            .find_map(|pool| Some((pool.id.to_string(), pool.fault.filter(|one| own_faults.contains(one))?)));
         let lost = lost_cluster(pools.iter().copied());
         let has_cordoned_pool = pools.len() < state.usage.pools_by_set().len();
         if let Some((pool, fault)) = &own
@@ -139,12 +141,12 @@ impl Inspector<'_> {
         for pool in &mut pools {
             // If several namespaces serve one host name together, a fault of another namespace's backends is not
             // reported for this record.
-            let is_foreign_fault = !pool.has_cluster_outage() && self.is_unaffected_guest(key, &pool.name);
-            if is_foreign_fault || self.is_cordoned_or_drained(key, &pool.name) {
+            let is_foreign_fault = !pool.has_cluster_outage() && self.is_unaffected_guest(key, &pool.id.cluster);
+            if is_foreign_fault || pool.is_taken_out() {
                 pool.fault = None;
             }
         }
-        let used = pools.iter().filter(|pool| pool.parts > 0);
+        let used = pools.iter().filter(|pool| pool.is_served());
         let active = used.clone().map(|pool| pool.tier).max()?;
         let faulty = pools.iter().filter(|pool| pool.fault.is_some());
         let preferred: Vec<_> = faulty.clone().filter(|pool| pool.tier < active).collect();
@@ -152,7 +154,7 @@ impl Inspector<'_> {
         let (reason, what, mut causes) = if state.usage.state == NameState::FailedOver && !preferred.is_empty() {
             (
                 Reason::FailedOver,
-                format!("failed over to {}: ", abridged_list(used.map(PoolUsage::label), ", ")),
+                format!("failed over to {}: ", abridged_list(used.map(|pool| pool.id.to_string()), ", ")),
                 preferred,
             )
         } else if !standbys.is_empty() && standbys.iter().all(|pool| pool.fault.is_some() && !pool.can_answer) {
@@ -161,12 +163,12 @@ impl Inspector<'_> {
             let down = faulty.filter(|pool| match pool.fault {
                 // Each failing address has its own finding.
                 Some(PoolState::HealthCheckFailing) => false,
-                _ if pool.is_absent() => policy.is_some_and(|policy| is_named(policy, &pool.name)),
+                _ if pool.is_absent() => policy.is_some_and(|policy| is_named(policy, &pool.id.cluster)),
                 _ => true,
             });
             (Reason::PoolDown, String::new(), down.collect())
         };
-        causes.stable_sort_by_key(|pool| (pool.is_absent(), &pool.name));
+        causes.stable_sort_by_key(|pool| (pool.is_absent(), &pool.id.cluster));
         let worst = causes.iter().filter_map(|pool| pool.fault).min()?;
         if worst == PoolState::AwaitsFailback {
             // The pin has its own finding.
@@ -177,7 +179,7 @@ impl Inspector<'_> {
             PoolState::HostnameMissing if reason != Reason::FailedOver => Reason::HostnameMissing,
             _ => reason,
         };
-        let why = causes.iter().filter_map(|pool| Some(pool.fault?.brief().about(&pool.label())));
+        let why = causes.iter().filter_map(|pool| Some(pool.fault?.brief().about(&pool.id.to_string())));
         let finding =
             Finding::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
         Some(Finding { cause: lost_cluster(causes), ..finding })
@@ -192,8 +194,10 @@ impl Inspector<'_> {
     pub(super) fn missing_pools(&self, key: &RecordId, state: &RecordState, policy: &Policy) -> Vec<PoolUsage> {
         let evaluator = self.layer.context().evaluator();
         let tiers = policy.failover.tiers.len();
-        let others =
-            self.facts.cluster_states().filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.name != **name));
+        let others = self
+            .facts
+            .cluster_states()
+            .filter(|(name, _)| state.usage.pools.iter().all(|pool| pool.id.cluster != **name));
         let missing = others.filter_map(|(name, cluster)| {
             let tier = policy.failover.tier_of(name, cluster.locality.region.as_deref(), Some(&cluster.fact().labels));
             // With a single tier, all other clusters are the standbys.
@@ -203,16 +207,8 @@ impl Inspector<'_> {
             let pool_state = evaluator.state_without_pool(key, name, cluster.phase)?;
             let fault = pool_state.is_fault().then_some(pool_state);
             let tier = tier.try_into().unwrap_or(u8::MAX);
-            Some(PoolUsage {
-                name: name.clone(),
-                set: None,
-                parts: 0,
-                is_down: false,
-                passes_check: false,
-                fault,
-                can_answer: false,
-                tier,
-            })
+            let has_drain = self.has_drain(key, name);
+            Some(PoolUsage { tier, is_cordoned: cluster.cordoned, has_drain, ..PoolUsage::unused(name.clone(), fault) })
         });
         missing.collect()
     }
@@ -232,14 +228,8 @@ impl Inspector<'_> {
         self.facts.clusters().states.get(pool).is_some_and(ClusterState::has_outage)
     }
 
-    pub(super) fn is_cordoned(&self, pool: &ClusterName) -> bool {
-        self.facts.clusters().states.get(pool).is_some_and(|cluster| cluster.cordoned)
-    }
-
-    /// Whether a cordon or a drain applies to a pool of a record.
-    pub(super) fn is_cordoned_or_drained(&self, key: &RecordId, pool: &ClusterName) -> bool {
-        self.is_cordoned(pool)
-            || self.traffic.drains().applying(key, self.layer.model()).iter().any(|drain| drain.spec.cluster == *pool)
+    fn has_drain(&self, key: &RecordId, cluster: &ClusterName) -> bool {
+        self.traffic.drains().applying(key, self.layer.model()).iter().any(|drain| drain.spec.cluster == *cluster)
     }
 }
 
@@ -251,7 +241,7 @@ fn is_named(policy: &Policy, cluster: &ClusterName) -> bool {
 
 fn lost_cluster<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<Cause> {
     let lost = pools.into_iter().find(|pool| pool.has_cluster_outage())?;
-    Some(Cause::Cluster(lost.name.clone()))
+    Some(Cause::Cluster(lost.id.cluster.clone()))
 }
 
 /// Joins at most [`MAX_NAMED`] items, and appends "and others" if there are more.

@@ -40,20 +40,21 @@ mod wildcards;
 mod workloads;
 mod zones;
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
-use mcdns_model::view::View;
+use mcdns_answer::clients::ClientMap;
+use mcdns_model::{RecordId, view::View};
 
 pub use self::{
     drains::DrainReport,
     explain::{ClusterExplanation, Explanation, RecordExplanation, WrittenConditions},
-    explain_traffic::{AddressExplanation, PoolExplanation, StepExplanation, TrafficCounts, TrafficExplanation},
+    explain_traffic::{AddressExplanation, PoolExplanation, TrafficCounts, TrafficExplanation},
     failback::{CurrentPin, PinOutlook},
     name_servers::UnaddressedServer,
     policies::PolicyReport,
-    record_health::{PoolHealth, RecordHealth, ServedWorkloads, WorkloadState},
+    record_health::{RecordHealth, ServedWorkloads, WorkloadState},
     records::RecordSummary,
-    shares::{LevelRouting, NameRouting, PoolSplit},
+    shares::{NameRouting, PoolSplit},
     status::{ClusterEntry, RecordStatus},
     zones::UpdateTarget,
 };
@@ -61,6 +62,7 @@ use crate::{
     facts::Facts,
     guard::GuardReader,
     layer::{LayerReader, Layers},
+    report::{Client, Clusters, WorkloadReport},
     traffic::{LayerId, Traffic},
     update::Update,
 };
@@ -76,12 +78,25 @@ pub struct Inspector<'a> {
     /// The computed records and names of the described view, or of all views together.
     pub(crate) layer: LayerReader<'a>,
     guard: GuardReader<'a>,
+    /// The client whose answers are described; `None` for those that have neither a rule nor a known location.
+    client: Option<Client<'a>>,
 }
 
 impl<'a> Inspector<'a> {
     /// Describes all views together.
     pub(crate) fn new(facts: &'a Facts, guard: GuardReader<'a>, traffic: &'a Traffic, layers: &'a Layers) -> Self {
-        Self { facts, traffic, layers, layer: layers.read(LayerId::Union, facts, traffic), guard }
+        Self { facts, traffic, layers, layer: layers.read(LayerId::Union, facts, traffic), guard, client: None }
+    }
+
+    /// Describes the answers for one client, which `map` locates.
+    #[must_use]
+    pub fn for_client(self, map: &'a ClientMap, address: Option<IpAddr>) -> Self {
+        Self { client: address.map(|address| Client { map, address: address.to_canonical() }), ..self }
+    }
+
+    /// Returns the report of a record in the described view.
+    pub(crate) fn report(&self, key: &RecordId, clusters: Clusters) -> Option<WorkloadReport> {
+        WorkloadReport::new(self.layer, key, clusters)
     }
 
     /// Returns the objects, clusters and settings.

@@ -9,7 +9,7 @@ use mcdns_model::{
 };
 
 use super::{Inspector, findings::origin_of};
-use crate::{adapters::Workload, layer::RecordState, store::Lookup};
+use crate::{adapters::Workload, layer::RecordState, report::Clusters, store::Lookup};
 
 /// The most clusters for which advice has a command.
 const MAX_COMMANDS: usize = 5;
@@ -44,8 +44,8 @@ impl Inspector<'_> {
     /// If no cluster of a record object's placement has its Service or Ingress, returns those clusters.
     fn clusters_if_unmatched(&self, key: &RecordId) -> Option<Vec<ClusterName>> {
         key.object_key()?;
-        let computed = self.layer.context().compute(key, true)?;
-        let placed = || computed.traffic.clusters.iter().filter(|one| one.state() != PoolState::NotPlaced);
+        let report = self.report(key, Clusters::All)?;
+        let placed = || report.clusters().iter().filter(|one| one.state() != PoolState::NotPlaced);
         let is_unmatched = placed().next().is_some() && placed().all(|one| one.state() == PoolState::Absent);
         is_unmatched.then(|| placed().map(|one| one.name().clone()).collect())
     }
@@ -99,7 +99,7 @@ impl Inspector<'_> {
 fn only_state(record: &RecordState, state: PoolState) -> Option<&ClusterName> {
     let mut present =
         record.usage.pools_by_set().iter().filter(|pool| pool.fault != Some(PoolState::Absent)).peekable();
-    let first = &present.peek()?.name;
+    let first = &present.peek()?.id.cluster;
     present.all(|pool| pool.fault == Some(state)).then_some(first)
 }
 

@@ -1,19 +1,15 @@
 //! Summarizes the health of each record in one of four states, for the counts and the timeline of a server.
 
-use std::{cmp::Reverse, sync::Arc};
+use std::cmp::Reverse;
 
 use foldhash::fast::RandomState;
 use hashbrown::HashMap;
-use mcdns_model::{
-    ClusterName, RecordId,
-    collections::SortedMap,
-    traffic::{PoolState, pool_label},
-};
+use mcdns_model::{ClusterName, RecordId, collections::SortedMap, traffic::PoolState};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Inspector;
-use crate::layer::{NameState, PoolUsage, RecordState};
+use crate::layer::{NameState, PoolUsage, RecordState, RecordUsage};
 
 /// How well a workload is served. The worst state sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -35,41 +31,10 @@ pub struct RecordHealth {
     /// The state of the record.
     pub state: WorkloadState,
     /// The pools that have the workload, and the clusters whose lack of it has caused a failover.
-    pub pools: Vec<PoolHealth>,
+    pub pools: Vec<PoolUsage>,
     /// The locations whose clients get no healthy record set at Route 53. If there is one, the record is partly down,
     /// and counts as down.
     pub unserved_locations: Vec<String>,
-}
-
-/// The state of one cluster, external target or record set for one record.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PoolHealth {
-    /// The cluster or external target.
-    pub name: ClusterName,
-    /// The identifier of its record set, if its cluster has several pools.
-    pub set: Option<Arc<str>>,
-    /// What is wrong with it. The faults of a pool no longer count once a drain has moved its traffic.
-    pub fault: Option<PoolState>,
-    /// Whether the answers have its addresses.
-    pub is_served: bool,
-    /// Its share of the traffic, as in [`PoolUsage::parts`].
-    pub parts: u32,
-    /// Whether it is in the active tier or an earlier one, rather than a standby.
-    pub is_preferred: bool,
-    /// Whether a cordon or a drain keeps it out of the answers.
-    pub is_cordoned_or_drained: bool,
-}
-
-impl PoolHealth {
-    /// Whether both stand for the same cluster, external target or record set.
-    pub fn is_same_as(&self, other: &Self) -> bool {
-        self.name == other.name && self.set == other.set
-    }
-
-    /// Names the pool for people.
-    pub fn label(&self) -> String {
-        pool_label(&self.name, self.set.as_deref())
-    }
 }
 
 /// The numbers of workloads that send traffic to one cluster.
@@ -87,7 +52,7 @@ impl<'a> Inspector<'a> {
         let views = self.served().filter(|view| !self.is_only_in_other_views(key, view));
         let all = views.filter_map(|view| view.health_in_view(key));
         all.min_by_key(|health| {
-            let faults = health.pools.iter().filter(|pool| pool.fault.is_some()).count();
+            let faults = health.pools.iter().filter(|pool| pool.problem().is_some()).count();
             (health.state, Reverse(faults))
         })
     }
@@ -97,7 +62,7 @@ impl<'a> Inspector<'a> {
         let mut sums = SortedMap::new();
         let records = self.layer.records().values().filter(|state| self.has_name(state));
         for pool in records.flat_map(|state| &state.usage.pools) {
-            *sums.entry(&pool.name).or_default() += u64::from(pool.parts);
+            *sums.entry(&pool.id.cluster).or_default() += u64::from(pool.parts);
         }
         sums
     }
@@ -108,13 +73,14 @@ impl<'a> Inspector<'a> {
         for view in self.served() {
             for (key, state) in view.layer.records() {
                 let pools = || state.usage.pools_by_set().iter();
-                let mut lost = pools().filter(|pool| pool.parts > 0 && self.is_lost(&pool.name)).peekable();
+                let mut lost = pools().filter(|pool| pool.is_served() && self.is_lost(&pool.id.cluster)).peekable();
                 if lost.peek().is_none() || !view.has_name(state) {
                     continue;
                 }
-                let has_other = pools().any(|pool| pool.fault.is_none() && !self.is_lost(&pool.name));
+                let has_other = pools().any(|pool| pool.fault.is_none() && !self.is_lost(&pool.id.cluster));
                 for pool in lost {
-                    let (is_stranded, will_leave) = workloads.entry((&pool.name, key.without_host())).or_default();
+                    let (is_stranded, will_leave) =
+                        workloads.entry((&pool.id.cluster, key.without_host())).or_default();
                     *is_stranded |= !has_other;
                     *will_leave |= !pool.passes_check;
                 }
@@ -143,26 +109,8 @@ impl<'a> Inspector<'a> {
         if is_failed_over && let Some(policy) = self.policy_of(key) {
             pools.extend(self.missing_pools(key, state, policy));
         }
-        let active_tier = pools.iter().filter(|pool| pool.parts > 0).map(|pool| pool.tier).max();
+        let active_tier = RecordUsage::active_tier(&pools);
         pools.retain(|pool| !pool.is_absent() || is_failed_over && Some(pool.tier) < active_tier);
-        let describe = |pool: PoolUsage| {
-            let is_cordoned_or_drained = pool.parts == 0 && self.is_cordoned_or_drained(key, &pool.name);
-            let fault = match pool.fault {
-                _ if self.is_cordoned(&pool.name) => Some(PoolState::Cordoned),
-                Some(fault) if is_cordoned_or_drained && !fault.is_cluster_outage() => None,
-                fault => fault,
-            };
-            PoolHealth {
-                fault,
-                is_served: pool.parts > 0,
-                parts: pool.parts,
-                is_preferred: active_tier.is_none_or(|active| pool.tier <= active),
-                is_cordoned_or_drained,
-                name: pool.name,
-                set: pool.set,
-            }
-        };
-        let pools: Vec<PoolHealth> = pools.into_iter().map(describe).collect();
         let unserved_locations = state.usage.unserved_locations();
         let state = if unserved_locations.is_empty() {
             self.workload_state(key, state.usage.state, &pools)
@@ -172,9 +120,9 @@ impl<'a> Inspector<'a> {
         Some(RecordHealth { state, pools, unserved_locations })
     }
 
-    fn workload_state(&self, key: &RecordId, state: NameState, pools: &[PoolHealth]) -> WorkloadState {
-        let has = |fault| pools.iter().any(|pool| pool.fault == Some(fault));
-        let has_outage = pools.iter().any(|pool| pool.fault.is_some_and(PoolState::is_cluster_outage));
+    fn workload_state(&self, key: &RecordId, state: NameState, pools: &[PoolUsage]) -> WorkloadState {
+        let has = |fault| pools.iter().any(|pool| pool.problem() == Some(fault));
+        let has_outage = pools.iter().any(|pool| pool.problem().is_some_and(PoolState::is_cluster_outage));
         let awaits_first_address = || has(PoolState::AddressPending) && !self.layers.target_history().has_any(key);
         match state {
             NameState::NoAddresses

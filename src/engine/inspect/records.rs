@@ -11,16 +11,17 @@ use std::{
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, RecordId,
-    collections::{CollectBTree as _, SortedSet},
-    traffic::{Backends, ReportedPool},
+    collections::CollectBTree as _,
+    traffic::ReportedPool,
     turns::{Lane, Users},
 };
 
 use super::Inspector;
 use crate::{
     layer::{Presence, RecordState, RecordUsage},
+    report::Clusters,
     store::Lookup,
-    traffic::{MEMBER_LANE, min_endpoints},
+    traffic::MEMBER_LANE,
 };
 
 /// A record as an overview lists it.
@@ -104,40 +105,11 @@ impl<'a> Inspector<'a> {
             && self.each_view().any(|other| other.layer.is_present(key))
     }
 
-    /// Returns `status.pools` of a record with a policy: every cluster that has addresses, unready ones included. A
-    /// cluster that is held, or whose backends are down, is listed only while it is in use, because readers may assume
-    /// that a listed cluster is healthy.
+    /// Returns `status.pools` of a record with a policy.
     pub fn pools_of(&self, key: &RecordId) -> Option<Vec<ReportedPool>> {
         let damped = &self.layer.tracked().get(key)?.damped;
-        let computed = self.layer.context().compute(key, false)?;
-        let minimum = min_endpoints(&computed.traffic.general.policy);
-        let mut served = Vec::new();
-        if computed.traffic.clusters.iter().any(|one| one.pool.backends != Backends::Enough) {
-            served.extend(self.served().filter_map(|view| Some(view.layer.context().compute(key, false)?.traffic)));
-        }
-        let kept: SortedSet<_> = served.iter().flat_map(|one| one.kept_pools()).map(|pool| &pool.name).collect();
-        let held = computed.traffic.clusters.iter().filter(|cluster| cluster.is_left_out_as_held());
-        let held: SortedSet<_> = held.map(|cluster| cluster.name().clone()).collect();
-        let pools = computed
-            .traffic
-            .into_inner()
-            .general
-            .pools
-            .into_iter()
-            .filter(|pool| !pool.is_external && !pool.targets.is_empty() && !held.contains(&pool.name));
-        let reported = pools.filter(|pool| pool.is_probed() || kept.contains(&pool.name)).map(|pool| {
-            let mut ready_endpoints = damped.get(&pool.name).cloned().unwrap_or_default();
-            // Any count of at least `minEndpoints` has the same effect on the pool. Reporting the minimum instead of
-            // the exact count avoids a status write whenever the workload scales.
-            ready_endpoints.total = match pool.backends {
-                Backends::Unready(_) | Backends::Empty => Some(0),
-                Backends::Scarce(ready) => Some(ready),
-                _ => ready_endpoints.total.max((minimum > 1 && computed.has_levels).then_some(minimum)),
-            };
-            let items = pool.targets.iter().map(|target| target.target.to_item()).collect();
-            ReportedPool { cluster: pool.name, items, ready_endpoints }
-        });
-        Some(reported.collect())
+        let served = self.served().filter_map(|view| view.report(key, Clusters::WithObjects));
+        Some(self.report(key, Clusters::WithObjects)?.reported_pools(damped, served))
     }
 
     /// Whether a name of the record could change once a host name is resolved. Until then, callers should keep what was

@@ -81,7 +81,7 @@ impl<'a> Inspector<'a> {
             if namespaces.len() < 2 || lead.no_targets.is_some() {
                 continue;
             }
-            let used = lead.usage.pools.iter().filter(|pool| pool.parts > 0).map(|pool| &pool.name);
+            let used = lead.usage.pools.iter().filter(|pool| pool.is_served()).map(|pool| &pool.id.cluster);
             let used: Vec<_> = used.filter(|cluster| shared.pooled.clusters.contains_key(*cluster)).collect();
             for backends in namespaces.values() {
                 let finding = backends.outage(&name, &shared.namespace, &used);

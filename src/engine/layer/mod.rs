@@ -105,7 +105,7 @@ use self::{
 };
 pub use self::{
     holders::HolderRole,
-    usage::{NameState, PoolUsage, RecordUsage},
+    usage::{NameState, PoolRole, PoolUsage, RecordUsage},
 };
 use crate::{
     facts::{Facts, UnknownSummary},

@@ -1,16 +1,16 @@
-//! The health of a record and the shares of its pools, for overviews.
-
-use std::sync::Arc;
+//! The summary of a workload's report: its health, and the state and share of each pool. It is the only part of the
+//! report that is cached, because overviews and findings read it for all workloads.
 
 use mcdns_model::{
     ClusterName,
-    traffic::{AddressVerdict, Backends, Exclusion, PoolState, pool_label},
+    health::ClusterPhase,
+    traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState},
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{compute::ComputedRecord, locations::UnservedLocation};
-use crate::traffic::{Coverage, Evaluation};
+use crate::traffic::{Coverage, Evaluation, Shares};
 
 /// The health of the names of a record, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -52,11 +52,10 @@ struct SetUsage {
 
 /// One pool of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct PoolUsage {
-    /// The cluster or external target.
-    pub name: ClusterName,
-    /// The identifier of its record set, if its cluster has several pools.
-    pub set: Option<Arc<str>>,
+    /// Its identity.
+    pub id: PoolId,
     /// The pool's share of the traffic, out of [`RecordUsage::WHOLE`].
     pub parts: u32,
     /// Whether the cluster, its endpoints or one of its addresses is down.
@@ -64,28 +63,87 @@ pub struct PoolUsage {
     /// Whether only the cluster is down, and the pool passes a check.
     pub passes_check: bool,
     /// Its state, if that is a fault.
-    pub(crate) fault: Option<PoolState>,
+    pub fault: Option<PoolState>,
+    /// Whether its cluster is cordoned.
+    pub is_cordoned: bool,
+    /// Whether a drain applies to it, however far that has come.
+    pub has_drain: bool,
     /// Whether it is in use, or would be if the others failed.
-    pub(crate) can_answer: bool,
-    pub(crate) tier: u8,
+    pub can_answer: bool,
+    /// The index of its failover tier.
+    pub tier: u8,
+}
+
+/// What a pool does for a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PoolRole {
+    /// It is healthy, and in the answers.
+    Serving,
+    /// It is healthy, and waits.
+    Standby,
+    /// It has a fault, whether or not it is in the answers.
+    Failing,
+    /// A cordon or a drain keeps it out.
+    TakenOut,
 }
 
 impl PoolUsage {
-    pub(crate) fn label(&self) -> String {
-        pool_label(&self.name, self.set.as_deref())
+    /// A pool that has no traffic, and cannot get any.
+    pub fn unused(cluster: ClusterName, fault: Option<PoolState>) -> Self {
+        Self {
+            id: cluster.into(),
+            parts: 0,
+            is_down: false,
+            passes_check: false,
+            fault,
+            is_cordoned: false,
+            has_drain: false,
+            can_answer: false,
+            tier: 0,
+        }
+    }
+
+    /// Whether the answers have its addresses.
+    pub fn is_served(&self) -> bool {
+        self.parts > 0
+    }
+
+    /// Returns what it does for its record.
+    pub fn role(&self) -> PoolRole {
+        match self.fault {
+            _ if self.is_taken_out() && !self.is_served() => PoolRole::TakenOut,
+            Some(PoolState::FailbackDelayed | PoolState::AwaitsFailback) => PoolRole::Standby,
+            Some(_) => PoolRole::Failing,
+            None if self.is_served() => PoolRole::Serving,
+            None => PoolRole::Standby,
+        }
+    }
+
+    /// Returns what is wrong with it. The faults of a workload no longer count once a drain has moved its traffic.
+    pub fn problem(&self) -> Option<PoolState> {
+        match self.fault {
+            _ if self.is_cordoned => Some(PoolState::Cordoned),
+            Some(fault) if self.role() == PoolRole::TakenOut && !fault.is_cluster_outage() => None,
+            fault => fault,
+        }
+    }
+
+    /// Whether a cordon or a drain applies to it.
+    pub(crate) fn is_taken_out(&self) -> bool {
+        self.is_cordoned || self.has_drain
     }
 
     /// Combines the pools of one cluster.
     fn of_cluster(pools: &[Self]) -> Self {
         Self {
-            name: pools[0].name.clone(),
-            set: None,
+            id: pools[0].id.cluster.clone().into(),
             parts: pools.iter().map(|pool| pool.parts).sum(),
             is_down: pools.iter().any(|pool| pool.is_down),
             passes_check: pools.iter().all(|pool| pool.passes_check),
             fault: pools.iter().filter_map(|pool| pool.fault).min(),
             can_answer: pools.iter().any(|pool| pool.can_answer),
             tier: pools.iter().map(|pool| pool.tier).min().unwrap_or_default(),
+            ..pools[0]
         }
     }
 
@@ -98,7 +156,7 @@ impl PoolUsage {
         self.fault.is_some_and(PoolState::is_cluster_outage)
     }
 
-    fn of(traffic: &Evaluation, index: usize, percent: f64) -> Self {
+    fn of(traffic: &Evaluation, index: usize, shares: Shares) -> Self {
         let pool = &traffic.general.pools[index];
         let decided = &traffic.general.own().pools[index];
         let state = traffic.outcome(index).state;
@@ -111,12 +169,13 @@ impl PoolUsage {
             _ => true,
         };
         Self {
-            name: pool.name.clone(),
-            set: pool.qualifier().cloned(),
-            parts: parts(percent),
+            id: pool.id(),
+            parts: parts(shares.iter().map(|share| share.traffic).sum()),
             is_down,
             passes_check: traffic.is_kept_by_check(index),
             fault: (state.is_fault() && !is_passive).then_some(state),
+            is_cordoned: pool.phase == ClusterPhase::Cordoned,
+            has_drain: traffic.drains.iter().any(|drain| drain.cluster == pool.name),
             can_answer: decided.is_in_levels() || decided.is_reserve(),
             tier: pool.tier.try_into().unwrap_or(u8::MAX),
         }
@@ -142,6 +201,11 @@ impl RecordUsage {
         self.unserved().iter().map(|one| one.location.clone()).collect()
     }
 
+    /// Returns the last tier that is in the answers.
+    pub fn active_tier<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<u8> {
+        pools.into_iter().filter(|pool| pool.is_served()).map(|pool| pool.tier).max()
+    }
+
     pub(crate) fn unserved(&self) -> &[UnservedLocation] {
         self.sets.as_ref().map_or(&[], |sets| &sets.unserved)
     }
@@ -149,13 +213,13 @@ impl RecordUsage {
     pub(super) fn of(computed: &ComputedRecord, unserved: Vec<UnservedLocation>) -> Self {
         let traffic = &computed.traffic;
         let mut pools = Vec::with_capacity(traffic.general.pools.len());
-        for (index, percent) in traffic.general.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
+        for (index, shares) in traffic.general.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
             let pool = &traffic.general.pools[index];
             // Without a policy, a cluster that lacks the workload is not expected to serve it, and is omitted.
             let is_expected =
                 pool.is_present() || matches!(pool.exclusion, Some(Exclusion::NoLoadBalancer | Exclusion::Cordoned));
             if is_expected || !traffic.general.is_plain {
-                pools.push(PoolUsage::of(traffic, index, percent));
+                pools.push(PoolUsage::of(traffic, index, shares));
             }
         }
         let has_passing = traffic.health.addresses.values().any(|verdict| *verdict == AddressVerdict::Passing);
@@ -177,7 +241,8 @@ impl RecordUsage {
         if !traffic.has_record_sets() {
             return Self { state, pools: pools.into(), sets: None };
         }
-        let clusters = pools.chunk_by(|one, other| one.name == other.name).map(PoolUsage::of_cluster).collect();
+        let clusters =
+            pools.chunk_by(|one, other| one.id.cluster == other.id.cluster).map(PoolUsage::of_cluster).collect();
         Self { state, pools: clusters, sets: Some(Box::new(SetUsage { pools, unserved })) }
     }
 }

@@ -58,7 +58,7 @@ impl ServedView<'_> {
             return (!annotations.adjustments.is_empty()).then_some(annotations);
         }
 
-        let computed = self.layer.context().compute(&key, false)?;
+        let computed = self.computed(&key)?;
         annotations.withholds_ipv6 = computed.traffic.published.withholds_ipv6();
         for set in computed.traffic.published_sets().into_iter().filter(|set| !set.targets.is_empty()) {
             annotations.sets.push(AnnotatedSet {

@@ -52,7 +52,7 @@ impl ServedView<'_> {
             names.insert(name.clone(), rrsets);
         }
         if state.fallback_ttl.is_some() {
-            for (name, alias) in self.implied_levels(&self.layer.context().compute(key, false)?) {
+            for (name, alias) in self.implied_levels(&self.computed(key)?) {
                 names.entry(name).or_insert_with(|| vec![alias]);
             }
         }

@@ -12,6 +12,7 @@ use std::{ops::Deref, sync::Arc};
 
 use mcdns_answer::{Snapshot, Views};
 use mcdns_dns::OwnerName;
+use mcdns_model::RecordId;
 use mcdns_plan::RoutedSet;
 
 pub use self::{
@@ -21,7 +22,7 @@ pub use self::{
     names::ChangedNames,
     routing::{DrainedNames, NamePolicy, RoutedPool, RoutedRule},
 };
-use crate::{inspect::Inspector, names::NameSet};
+use crate::{inspect::Inspector, layer::ComputedRecord, names::NameSet, report::Clusters};
 
 /// The answers and names of one view, or of an engine without views. The engine never returns this type for the
 /// *union*, which combines the addresses of all views, so code cannot serve or publish the union by mistake.
@@ -59,6 +60,10 @@ use crate::{inspect::Inspector, names::NameSet};
 pub struct ServedView<'a>(pub(crate) Inspector<'a>);
 
 impl<'a> ServedView<'a> {
+    fn computed(&self, key: &RecordId) -> Option<ComputedRecord> {
+        Some(self.report(key, Clusters::WithObjects)?.into_record())
+    }
+
     /// Returns the zones that queries and transfers are answered from.
     pub fn snapshot(&self) -> &'a Snapshot {
         self.layer.snapshot()

@@ -124,7 +124,7 @@ impl ServedView<'_> {
         if clusters.is_empty() {
             return targets;
         }
-        let Some(computed) = self.layer.context().compute(&record, false) else { return targets };
+        let Some(computed) = self.computed(&record) else { return targets };
         for result in computed.traffic.clusters.iter().filter(|result| clusters.contains(result.name())) {
             if matches!(result.export(workload), Lookup::Found(export) if export.allows_unready) {
                 targets.extend(result.load_balancer.targets.iter().cloned());
@@ -301,7 +301,7 @@ impl ServedView<'_> {
 
     fn targets_by_name(&self, key: &RecordId) -> SortedMap<OwnerName, Vec<ClusterTarget>> {
         let context = self.layer.context();
-        context.compute(key, false).map(|computed| context.published_targets(&computed)).unwrap_or_default()
+        self.computed(key).map(|computed| context.published_targets(&computed)).unwrap_or_default()
     }
 }
 

@@ -288,7 +288,7 @@ impl ServedView<'_> {
         let context = self.layer.context();
         let loopback = context.evaluator().loopback();
         let Some(workload) = model.workload(&record) else { return failed };
-        let Some(computed) = context.compute(&record, false) else { return failed };
+        let Some(computed) = self.computed(&record) else { return failed };
         failed.extend(self.layers.target_history().former(&record, &computed));
         let traffic = &computed.traffic;
         for one in &traffic.clusters {
@@ -347,7 +347,7 @@ impl ServedView<'_> {
         let mut cordoned = BTreeSet::new();
         for (record, names) in self.by_record(names) {
             let Some(workload) = self.layer.model().workload(&record) else { continue };
-            let Some(computed) = context.compute(&record, false) else { continue };
+            let Some(computed) = self.computed(&record) else { continue };
             let objects =
                 computed.traffic.clusters.iter().filter(|one| matches!(one.export(workload), Lookup::Found(_)));
             let pools = objects.map(|one| &one.pool).filter(|pool| pool.phase == ClusterPhase::Cordoned);
@@ -392,7 +392,7 @@ impl ServedView<'_> {
     /// Evaluates a record that has a policy or a drain, and returns the names at which its pools can appear.
     fn evaluate_with_coverage(&self, record: &RecordId) -> Option<(Evaluation, SortedMap<OwnerName, Coverage>)> {
         self.layer.records().get(record)?.traffic.as_ref().filter(|traffic| traffic.is_steered)?;
-        let computed = self.layer.context().compute(record, false)?;
+        let computed = self.computed(record)?;
         let coverages = self.layer.context().coverage(&computed);
         Some((computed.traffic.into_inner(), coverages))
     }

@@ -11,6 +11,7 @@ use super::result::{Detection, MemberChecks, SimulatedCheck, whole_seconds};
 use crate::{
     engine::Engine,
     facts::{CheckState, ClusterState},
+    report::CheckedPools,
 };
 
 /// How soon a failed member becomes unready.
@@ -23,9 +24,6 @@ pub struct ReadinessTimes {
     /// The members whose failed check causes no such probe, as those of a lost site, each with the time that applies.
     pub unprobed: BTreeMap<ClusterName, Duration>,
 }
-
-/// The pools that a policy's health check covers completely, each with the time that the check takes to fail.
-pub(super) type CheckedPools = SortedMap<ClusterName, Duration>;
 
 /// Tells what notices the failure of each pool.
 pub(super) struct Detector {

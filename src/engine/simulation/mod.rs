@@ -8,7 +8,7 @@ mod survival;
 
 use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc, time::Duration};
 
-use mcdns_dns::{OwnerName, Ttl};
+use mcdns_dns::Ttl;
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, ObjectKey, Observation, RecordId, Resource, ResourceKind,
     Scope,
@@ -16,8 +16,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     health::Health,
     level_label,
-    steering::TargetProblem,
-    traffic::{AddressVerdict, Drain, Family, Pool, ProbeResult},
+    traffic::{AddressVerdict, Drain, Family, ProbeResult},
 };
 
 pub use self::{
@@ -30,15 +29,14 @@ pub use self::{
     survival::{PublisherSurvival, Survival},
 };
 use self::{
-    detection::{CheckedPools, Detected, Detector},
+    detection::{Detected, Detector},
     result::whole_seconds,
 };
 use crate::{
     engine::Engine,
     inspect::Inspector,
-    layer::{ComputedRecord, WantedContent},
-    options::EmptyLevels,
-    traffic::{AudienceResult, Coverage, DrainScope, Evaluation, RemainingAddress, remaining_addresses},
+    report::{AnsweringPools, Clients, Clusters, RecordAnswers, WorkloadReport},
+    traffic::DrainScope,
 };
 
 /// A copy of an engine's inputs. It has no clock, so every grace period and delay counts as over.
@@ -54,43 +52,11 @@ enum PoolEvent<'a> {
     Action,
 }
 
-/// The pools in the answers at a name for each address family, each with whether it is healthy.
-type AnsweringPools = SortedMap<(ClusterName, Family), bool>;
-
-/// A name, and the clients that ask for it.
-type Audience = (OwnerName, Clients);
-
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Clients {
-    /// Those of mcdns that match no client rule.
-    Others,
-    OfRule(Arc<str>),
-    /// Those of Route 53 in a location that a record set declares.
-    InLocation(String),
-}
-
 /// The addresses of all records by the name and region of their pool, each with whether that pool is up.
 type PoolAddresses = SortedMap<(ClusterName, Option<String>), Vec<(IpAddr, bool)>>;
 
 /// The answers of all records, by record and view name.
 type AnswersByRecord = SortedMap<(RecordId, Option<String>), RecordAnswers>;
-
-/// The answers at the names of one record.
-#[derive(Debug, Default)]
-struct RecordAnswers {
-    names: SortedMap<Audience, AnsweringPools>,
-    /// The records that serve one host name together, if this record answers for all of them.
-    members: Vec<RecordId>,
-    ttl: Ttl,
-    /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
-    is_idle: bool,
-    goes_to_route53: bool,
-    checked: CheckedPools,
-    /// Host names of load balancers that have no address, each with its cluster.
-    unresolved: Vec<(ClusterName, Arc<str>)>,
-    /// The addresses of the removed pools that other pools still serve.
-    remaining: BTreeSet<RemainingAddress>,
-}
 
 impl Simulator {
     /// Copies the objects, options, cordons, drains and results of health checks. Nothing is computed until the copy is
@@ -115,10 +81,12 @@ impl Simulator {
     ) -> Result<Simulation, UnknownLocation> {
         self.0.load(&[], None);
         let mut pools = PoolAddresses::new();
-        for inspector in self.0.served() {
-            for (pool, is_up) in
-                computed_records(&inspector).flat_map(|(_, one)| self.with_health(one.traffic.into_inner()))
-            {
+        for (_, _, report) in reports(&self.0) {
+            for (pool, verdict) in report.verdicts() {
+                // The verdicts of checks override readiness.
+                let is_ready =
+                    self.0.facts().cluster_state(&pool.name).is_none_or(|state| state.health == Health::Ready);
+                let is_up = verdict == AddressVerdict::Passing || is_ready && verdict != AddressVerdict::Failing;
                 let key = (pool.name.clone(), pool.location.region.as_deref().map(str::to_owned));
                 pools.entry(key).or_default().extend(pool.addresses().into_iter().zip(repeat(is_up)));
             }
@@ -217,18 +185,6 @@ impl Simulator {
         self.0.apply_probes(results, &BTreeSet::new(), None);
     }
 
-    /// Returns the pools of a record, each with whether it is up. The verdicts of checks override readiness.
-    fn with_health(&self, evaluation: Evaluation) -> impl Iterator<Item = (Pool, bool)> {
-        let AudienceResult { pools, health, .. } = evaluation.general;
-        pools.into_iter().map(move |pool| {
-            let is_ready =
-                self.0.facts().clusters().states.get(&pool.name).is_none_or(|state| state.health == Health::Ready);
-            let passes = pool.addresses().into_iter().any(|address| health.verdict(address) == AddressVerdict::Passing);
-            let fails = pool.addresses().into_iter().any(|address| health.verdict(address) == AddressVerdict::Failing);
-            (pool, passes || is_ready && !fails)
-        })
-    }
-
     /// Returns the clusters and external targets with these names or in these regions.
     fn select(
         &self,
@@ -270,86 +226,11 @@ impl Simulator {
 
     /// Like [`Simulator::answers`], but also finds the addresses of the `removed` pools that other pools still serve.
     fn answers_after(&self, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
-        self.0.served().flat_map(|inspector| self.answers_in(&inspector, removed)).collect()
-    }
-
-    fn answers_in(&self, inspector: &Inspector<'_>, removed: &BTreeSet<ClusterName>) -> AnswersByRecord {
-        let layer = inspector.layer;
-        let mut all = SortedMap::new();
-        for (key, computed) in computed_records(inspector) {
-            let evaluation = &computed.traffic;
-            let mut names = layer.context().coverage(&computed);
-            let aliases = computed.wanted.iter().filter(|(_, wanted)| matches!(wanted, WantedContent::Prefix(_)));
-            names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
-            let is_own = |name: &OwnerName| {
-                layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
-            };
-            let mut answers = SortedMap::new();
-            for (name, at) in names.iter().filter(|(name, _)| is_own(name)) {
-                answers.insert((name.clone(), Clients::Others), self.answers_at(evaluation, &names, at));
-                if matches!(at, Coverage::Level { .. }) {
-                    continue;
-                }
-                for (index, rule) in evaluation.general.policy.client_rules.iter().enumerate() {
-                    let pools = answering_pools(evaluation, &evaluation.destinations(index), at);
-                    answers.insert((name.clone(), Clients::OfRule(rule.name.clone())), pools);
-                }
-                for location in evaluation.declared_locations() {
-                    let clients = Clients::InLocation(location.clients.to_string());
-                    answers.insert((name.clone(), clients), pools_for_location(evaluation, &location.answering));
-                }
-            }
-            let mut record = RecordAnswers {
-                names: answers,
-                ttl: computed.ttl,
-                is_idle: evaluation.is_idle(),
-                goes_to_route53: layer.context().goes_to_route53(&computed),
-                checked: self.checked(evaluation),
-                ..RecordAnswers::default()
-            };
-            if !record.names.is_empty() {
-                record.remaining =
-                    remaining_addresses(key, &evaluation.general.pools, evaluation.general.own(), |pool| {
-                        removed.contains(pool)
-                    });
-            }
-            for one in &evaluation.clusters {
-                record.unresolved.extend(one.load_balancer.problems.iter().filter_map(|problem| match problem {
-                    TargetProblem::Unresolved(host) => Some((one.name().clone(), host.clone())),
-                    _ => None,
-                }));
-            }
-            let shared = layer.model().shared_host_of(key).filter(|shared| shared.lead == *key);
-            record.members.extend(shared.into_iter().flat_map(|shared| shared.members.keys().cloned()));
-            all.insert((key.clone(), inspector.view().map(|view| view.name.to_string())), record);
-        }
-        all
-    }
-
-    /// Returns [`RecordAnswers::checked`].
-    fn checked(&self, evaluation: &Evaluation) -> CheckedPools {
-        let Some(check) = &evaluation.check else { return SortedMap::new() };
-        let time = check.detection_time();
-        let is_allowed = |address| self.0.traffic().options().limits.refusal((address, check.port).into()).is_none();
-        let pools = evaluation.general.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
-        pools.map(|pool| (pool.name.clone(), time)).collect()
-    }
-
-    fn answers_at(
-        &self,
-        evaluation: &Evaluation,
-        names: &SortedMap<OwnerName, Coverage>,
-        at: &Coverage,
-    ) -> AnsweringPools {
-        let answers = answering_pools(evaluation, &[&evaluation.general], at);
-        match at {
-            Coverage::Level { above, .. }
-                if answers.is_empty() && self.0.facts().options().empty_levels == EmptyLevels::Climb =>
-            {
-                names.get(above).map_or(answers, |above| self.answers_at(evaluation, names, above))
-            }
-            _ => answers,
-        }
+        let answers = reports(&self.0).map(|(view, key, report)| {
+            let name = view.view().map(|view| view.name.to_string());
+            ((key.clone(), name), report.answers(key, view.layer, self.0.traffic().options(), removed))
+        });
+        answers.collect()
     }
 
     /// Lists the names whose pools have changed, or still include one of `pools`.
@@ -458,40 +339,11 @@ impl Simulator {
     }
 }
 
-/// Returns the pools that answer at a name according to any of `parts`, which are `whole` or its client rules.
-fn answering_pools(whole: &Evaluation, parts: &[&AudienceResult], at: &Coverage) -> AnsweringPools {
-    let is_up = |pool: &Pool| {
-        let index = whole.general.pools.iter().position(|other| other.is_same_as(pool));
-        let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
-        let state = index.map(|index| whole.outcome(index).state);
-        state.is_some_and(|state| state.is_working() || state == mcdns_model::traffic::PoolState::KeptByCheck)
-            || pool.addresses().iter().any(passes)
-    };
-    let mut answers = SortedMap::new();
-    for (part, (_, decision)) in parts.iter().flat_map(|part| repeat(part).zip(&part.stages)) {
-        for family in &decision.families {
-            let pools = part.family_at(decision, family, at).into_iter().map(|one| &part.pools[one.index]);
-            answers.extend(pools.map(|pool| ((pool.name.clone(), family.family), is_up(pool) && !family.failed_open)));
-        }
-    }
-    answers
-}
-
-/// Returns the pools with which Route 53 answers a location. `answering` has their indices, and whether each is healthy.
-fn pools_for_location(evaluation: &Evaluation, answering: &[(usize, bool)]) -> AnsweringPools {
-    let mut answers = SortedMap::new();
-    for (index, is_healthy) in answering {
-        let pool = &evaluation.general.pools[*index];
-        // A named target needs no addresses.
-        let families = Family::ALL.into_iter().filter(|family| pool.targets.is_empty() || family.is_in(pool));
-        answers.extend(families.map(|family| ((pool.name.clone(), family), *is_healthy)));
-    }
-    answers
-}
-
-/// Computes every record.
-fn computed_records<'a>(inspector: &Inspector<'a>) -> impl Iterator<Item = (&'a RecordId, ComputedRecord)> {
-    inspector.layer.records().keys().filter_map(|key| Some((key, inspector.layer.context().compute(key, false)?)))
+/// Returns the report of every record in every view.
+fn reports(engine: &Engine) -> impl Iterator<Item = (Inspector<'_>, &RecordId, WorkloadReport)> {
+    engine.inspect().served().flat_map(|view| {
+        view.record_ids().filter_map(move |key| Some((view, key, view.report(key, Clusters::WithObjects)?)))
+    })
 }
 
 fn pools_in(answers: &AnsweringPools) -> impl Iterator<Item = &ClusterName> {

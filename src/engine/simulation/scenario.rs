@@ -84,7 +84,7 @@ fn records_for(inspector: Inspector<'_>, scenario: &Scenario) -> BTreeSet<Record
     for (key, state) in layers.iter().flat_map(|layer| layer.records().iter()) {
         // Only the simulation knows the region of an external target.
         let is_external = |pool| state.traffic.is_some() && !inspector.facts.clusters().states.contains_key(pool);
-        if state.usage.pools.iter().any(|pool| affected.contains(&*pool.name) || is_external(&pool.name))
+        if state.usage.pools.iter().any(|pool| affected.contains(&*pool.id.cluster) || is_external(&pool.id.cluster))
             || listed.contains(key)
         {
             records.insert(key.clone());

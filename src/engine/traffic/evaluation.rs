@@ -30,6 +30,9 @@ const IDLE_TTL: Ttl = 30;
 #[derive(Debug, Clone)]
 pub(crate) struct DrainResult {
     pub(crate) name: Arc<str>,
+    pub(crate) cluster: ClusterName,
+    /// The percentage of the answers that has moved; `None` until the drain has started.
+    pub(crate) percent: Option<u8>,
     pub(crate) effect: DrainEffect,
     /// The client rule that blocks the drain, if nothing else does.
     pub(crate) blocking_rule: Option<Arc<str>>,

@@ -1,7 +1,5 @@
 //! The outcome for each cluster and external target of a record: whether it is in the answer, and why.
 //!
-//! Statuses, findings, explanations and the console read this value. None of them derives a reason of its own.
-//!
 //! The *zone's content* is the plain records that transfers and publishers get.
 
 use mcdns_model::{
@@ -32,6 +30,8 @@ enum Effect {
     Excluded,
     /// A policy or a drain keeps it out.
     Removed(Removal),
+    /// It answers other clients. The step that keeps it from this one says why.
+    OtherClients { step: &'static str, why: String },
     /// The name is that of another region or availability zone.
     OtherLevel,
 }
@@ -66,14 +66,42 @@ impl Outcome {
         Self { state, effect }
     }
 
+    /// The outcome of a pool that a step keeps from one client.
+    pub(crate) fn for_other_clients(state: PoolState, step: &'static str, why: String) -> Self {
+        Self { state, effect: Effect::OtherClients { step, why } }
+    }
+
+    /// The outcome of a pool that is not located at a name.
+    pub(crate) fn elsewhere(state: PoolState) -> Self {
+        Self { state, effect: if state.is_eligible() { Effect::OtherLevel } else { Effect::Excluded } }
+    }
+
     /// The outcome of a cluster that no decision has considered.
-    pub(super) fn undecided(state: PoolState) -> Self {
+    pub(crate) fn undecided(state: PoolState) -> Self {
         Self { state, effect: if state.is_eligible() { Effect::Used } else { Effect::Excluded } }
     }
 
     /// Whether the pool is in the answer.
     pub(crate) fn is_used(&self) -> bool {
         matches!(self.effect, Effect::Used | Effect::UsedByHealthCheck | Effect::LastResort)
+    }
+
+    /// Returns the step of traffic management that keeps the pool out, with the reason.
+    pub(crate) fn removal(&self, terms: Terms) -> Option<(&'static str, String)> {
+        let removal = match &self.effect {
+            Effect::Removed(removal) => removal,
+            Effect::Excluded => return Some(("eligibility", self.state.wording(terms).alone())),
+            Effect::OtherClients { step, why } => return Some((step, why.clone())),
+            _ => return None,
+        };
+        let step = match removal {
+            Removal::Ineligible(_) | Removal::Expired | Removal::Scarce => "eligibility",
+            Removal::Weightless { .. } => "weights",
+            Removal::Failing | Removal::Pending => "health",
+            Removal::Drained(_) => "drain",
+            Removal::Standby | Removal::Superseded | Removal::Recovering | Removal::Pinned => "failover",
+        };
+        Some((step, removal.describe(self.state, terms)))
     }
 
     /// Describes the outcome of a pool that the context names. `subject` names what its state is about.
@@ -98,6 +126,7 @@ impl Outcome {
             Effect::UsedByHealthCheck => return ", but it passes its health check".to_owned(),
             Effect::LastResort => return ", but no cluster is in a better state".to_owned(),
             Effect::OtherLevel => "it is not at this level".to_owned(),
+            Effect::OtherClients { why, .. } => why.clone(),
             Effect::Removed(removal) => removal.describe(self.state, terms),
         };
         if self.state.is_working() { format!(", but {clause}") } else { format!("; {clause}") }
@@ -131,21 +160,6 @@ impl Evaluation {
     /// Returns the outcome of a pool at any name in the zone's content.
     pub(crate) fn outcome(&self, index: usize) -> Outcome {
         Decided { general: &self.general, health: &self.health, published: &self.published }.outcome(index)
-    }
-
-    /// Returns the outcome of a cluster in this server's answers at one name.
-    pub(crate) fn outcome_at(&self, cluster: &ClusterResult, coverage: &Coverage) -> Outcome {
-        let state = cluster.outcome.state;
-        if !coverage.includes(&cluster.pool) {
-            return Outcome { state, effect: if state.is_eligible() { Effect::OtherLevel } else { Effect::Excluded } };
-        }
-        let Some(index) = self.general.pools.iter().position(|pool| pool.is_same_as(&cluster.pool)) else {
-            return Outcome::undecided(state);
-        };
-        match self.general.removal_at(index, coverage) {
-            None => Outcome::used(state, &self.general.own().pools[index]),
-            Some(removal) => Outcome::removed(self.general.state_after(index, &removal), removal),
-        }
     }
 
     /// Whether a pool will stay in the answers although its cluster is not Ready, because it passes a check.
@@ -187,22 +201,20 @@ impl ClusterResult {
 }
 
 impl AudienceResult {
-    /// Returns the step that keeps a pool out of all answers at a name.
-    pub(crate) fn removal_at(&self, index: usize, coverage: &Coverage) -> Option<Removal> {
-        if self.answering_indices(coverage).contains(&index) {
-            return None;
-        }
-        let decided = &self.own().pools[index];
-        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && self.answers_at_levels(decided);
-        Some(match &decided.removal {
-            Some(removal) if !ignores_tiers => removal.clone(),
-            _ => Removal::Weightless { is_near: false },
-        })
+    /// Returns the outcome of a pool that is in the answers. `state` is its state in the zone's content.
+    pub(crate) fn used(&self, index: usize, state: PoolState) -> Outcome {
+        Outcome::used(state, &self.own().pools[index])
     }
 
-    /// Returns the state of a pool that a step has removed.
-    pub(crate) fn state_after(&self, index: usize, removal: &Removal) -> PoolState {
-        PoolState::of(&self.pools[index], Some(removal), self.best_cluster)
+    /// Returns the outcome of a pool that is located at a name, but in none of its answers.
+    pub(crate) fn removed(&self, index: usize, coverage: &Coverage) -> Outcome {
+        let decided = &self.own().pools[index];
+        let ignores_tiers = matches!(coverage, Coverage::Level { .. }) && self.answers_at_levels(decided);
+        let removal = match &decided.removal {
+            Some(removal) if !ignores_tiers => removal.clone(),
+            _ => Removal::Weightless { is_near: false },
+        };
+        Outcome::removed(PoolState::of(&self.pools[index], Some(&removal), self.best_cluster), removal)
     }
 
     /// Returns the state of a healthy pool that waits for a failback in either address family.

@@ -3,7 +3,7 @@
 //! Shares are computed, not measured. If each answer has one pool, the shares follow the weights, and both address
 //! families count equally. Otherwise the shares follow the number of addresses, because clients pick among those.
 
-use mcdns_answer::clients::{HashedLocation, Position};
+use mcdns_answer::clients::{HashedLocation, Position, Proximity};
 use mcdns_model::{
     collections::SortedMap,
     traffic::{Family, Pool},
@@ -13,6 +13,18 @@ use super::{
     AudienceResult,
     names::{Coverage, PoolAtName},
 };
+
+/// What one pool has of one address family at a name, in percent.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct Share {
+    /// Of the traffic.
+    pub(crate) traffic: f64,
+    /// Of the answers, each of which may have several pools.
+    pub(crate) answers: f64,
+}
+
+/// The shares of one pool in IPv4 and in IPv6.
+pub(crate) type Shares = [Share; 2];
 
 /// A pool that may get traffic at a name.
 struct ShareCandidate<'a> {
@@ -24,9 +36,9 @@ struct ShareCandidate<'a> {
 }
 
 impl AudienceResult {
-    /// Returns the percentage of each pool in this server's answers.
-    pub(crate) fn actual_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<f64> {
-        let mut shares = vec![0.0; self.pools.len()];
+    /// Returns the shares of each pool in this server's answers.
+    pub(crate) fn actual_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<Shares> {
+        let mut shares = vec![Shares::default(); self.pools.len()];
         for (percent, decision) in &self.stages {
             let families = decision.families.iter().map(|family| {
                 let remaining = self.family_at(decision, family, coverage).into_iter();
@@ -36,21 +48,22 @@ impl AudienceResult {
                     weight,
                     addresses: decided.addresses.len(),
                 });
-                candidates.collect()
+                (family.family, candidates.collect())
             });
             self.divide(f64::from(*percent), families, coverage, client, &mut shares);
         }
         shares
     }
 
-    /// Returns the percentage of each pool if all were healthy, and none cordoned or drained.
-    pub(crate) fn wanted_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<f64> {
-        let mut shares = vec![0.0; self.pools.len()];
-        let mut families: Vec<_> = self.own().families.iter().map(|one| self.preferred(one.family, coverage)).collect();
+    /// Returns the shares of each pool if all were healthy, and none cordoned or drained.
+    pub(crate) fn wanted_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<Shares> {
+        let mut shares = vec![Shares::default(); self.pools.len()];
+        let families = self.own().families.iter().map(|decided| decided.family);
+        let mut families: Vec<_> = families.map(|family| (family, self.preferred(family, coverage))).collect();
         let is_level = matches!(coverage, Coverage::Level { .. });
         let rank = |one: &ShareCandidate<'_>| (if is_level { 0 } else { self.pools[one.index].tier }, one.weight == 0);
         // A standby gets no IPv6 traffic while the preferred pools serve without it.
-        if let [ipv4, ipv6] = &mut families[..]
+        if let [(_, ipv4), (_, ipv6)] = &mut families[..]
             && let Some(preferred) = ipv4.first()
         {
             ipv6.retain(|one| rank(one) <= rank(preferred));
@@ -86,51 +99,43 @@ impl AudienceResult {
         others.filter_map(|other| other.set.as_deref()).any(|other| own.yields_role_to(other))
     }
 
-    /// Returns the percentage of this server's answers of one family that have a pool, for a client of unknown location.
-    pub(crate) fn percent_of_answers(&self, index: usize, family: Family, coverage: &Coverage) -> f64 {
-        let mut total = 0.0;
-        for (percent, decision) in &self.stages {
-            let Some(decided) = decision.families.iter().find(|one| one.family == family) else { continue };
-            let pools = self.family_at(decision, decided, coverage);
-            let Some(own) = pools.iter().find(|one| one.index == index) else { continue };
-            let weights: f64 = pools.iter().map(|one| f64::from(one.weight)).sum();
-            let part = if self.policy.picks_one_pool() { f64::from(own.weight) / weights } else { 1.0 };
-            total += f64::from(*percent) * part;
-        }
-        total
+    /// Returns how near a pool, or one of those that were drained to it, is to a client.
+    pub(crate) fn proximity(&self, index: usize, replaces: &[usize], client: &Position<'_>) -> Proximity {
+        let pools = replaces.iter().chain([&index]);
+        client.proximity(&pools.map(|index| HashedLocation::of(&self.pools[*index].location)).collect::<Vec<_>>())
     }
 
     /// Divides `percent` among the candidates that proximity keeps in each family, and adds the parts to `shares`.
     fn divide<'a>(
         &self,
         percent: f64,
-        families: impl Iterator<Item = Vec<ShareCandidate<'a>>>,
+        families: impl Iterator<Item = (Family, Vec<ShareCandidate<'a>>)>,
         coverage: &Coverage,
         client: Option<&Position<'_>>,
-        shares: &mut [f64],
+        shares: &mut [Shares],
     ) {
         let uses_proximity = self.policy.proximity && !matches!(coverage, Coverage::Level { .. });
-        let mut families: Vec<_> = families.filter(|candidates| !candidates.is_empty()).collect();
+        let one_pool = self.policy.picks_one_pool();
+        let size = |candidate: &ShareCandidate<'_>| {
+            if one_pool { f64::from(candidate.weight) } else { count_as_f64(candidate.addresses) }.max(1.0)
+        };
+        let mut families: Vec<_> = families.filter(|(_, candidates)| !candidates.is_empty()).collect();
         if uses_proximity && let Some(client) = client {
-            let proximity = |candidate: &ShareCandidate<'_>| {
-                let pools = candidate.replaces.iter().chain([&candidate.index]);
-                client
-                    .proximity(&pools.map(|index| HashedLocation::of(&self.pools[*index].location)).collect::<Vec<_>>())
-            };
-            for candidates in &mut families {
+            let proximity =
+                |candidate: &ShareCandidate<'_>| self.proximity(candidate.index, candidate.replaces, client);
+            for (_, candidates) in &mut families {
                 let nearest = candidates.iter().map(proximity).min();
                 candidates.retain(|candidate| Some(proximity(candidate)) == nearest);
             }
         }
-        let one_pool = self.policy.picks_one_pool();
-        let groups = if one_pool { families } else { vec![families.into_iter().flatten().collect()] };
-        let part = |one: &ShareCandidate<'_>| {
-            if one_pool { f64::from(one.weight) } else { count_as_f64(one.addresses) }.max(1.0)
-        };
-        for candidates in &groups {
-            let total = candidates.iter().map(part).sum::<f64>() * count_as_f64(groups.len());
+        let of_both: f64 = families.iter().flat_map(|(_, candidates)| candidates).map(size).sum();
+        for (family, candidates) in &families {
+            let total: f64 = candidates.iter().map(size).sum();
+            let whole = if one_pool { total * count_as_f64(families.len()) } else { of_both };
             for candidate in candidates {
-                shares[candidate.index] += percent * part(candidate) / total;
+                let share = &mut shares[candidate.index][*family as usize];
+                share.traffic += percent * size(candidate) / whole;
+                share.answers += if one_pool { percent * (size(candidate) / total) } else { percent };
             }
         }
     }

@@ -57,7 +57,7 @@ pub use policy::{
     Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, PolicyStatus, ReadinessPolicy, RecordHealth, Tier,
     Weights, WhenNone,
 };
-pub use pool::{Exclusion, Location, Pool, ReadyEndpoints, ReportedPool};
+pub use pool::{Exclusion, Location, Pool, PoolId, ReadyEndpoints, ReportedPool};
 pub use record_set::{PoolSet, SetPlace, pool_label};
 pub use state::{PoolState, Wording};
 pub use tiers::TierState;

@@ -48,6 +48,27 @@ pub struct Pool {
     pub weight: u32,
 }
 
+/// Identifies a pool among those of its record.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PoolId {
+    /// The cluster or external target.
+    pub cluster: ClusterName,
+    /// The identifier of its record set, if its cluster has several pools.
+    pub set: Option<Arc<str>>,
+}
+
+impl From<ClusterName> for PoolId {
+    fn from(cluster: ClusterName) -> Self {
+        Self { cluster, set: None }
+    }
+}
+
+impl std::fmt::Display for PoolId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&pool_label(&self.cluster, self.set.as_deref()))
+    }
+}
+
 /// Where a pool is. Regions and availability zones are labels in normal form.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Location {
@@ -145,9 +166,14 @@ impl Pool {
         self.set.as_ref()?.qualifier()
     }
 
+    /// Returns its identity.
+    pub fn id(&self) -> PoolId {
+        PoolId { cluster: self.name.clone(), set: self.qualifier().cloned() }
+    }
+
     /// Names it for people.
     pub fn label(&self) -> String {
-        pool_label(&self.name, self.qualifier().map(AsRef::as_ref))
+        self.id().to_string()
     }
 
     /// Returns it as a pool that cannot answer.

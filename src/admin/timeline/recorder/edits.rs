@@ -1,6 +1,6 @@
 //! Adds timeline entries when traffic moves without a fault: by an edit of a policy, or to another namespace.
 
-use mcdns_engine::{PoolHealth, RecordHealth};
+use mcdns_engine::{PoolUsage, RecordHealth};
 use mcdns_model::{
     RecordId,
     collections::{CollectBTree as _, SortedMap, SortedSet},
@@ -24,11 +24,11 @@ impl Recorder {
         for (key, before) in changes {
             let Some(policy) = commit.traffic.edits.get(&key.without_host()) else { continue };
             let Some((before, record)) = before.as_ref().zip(health.records.get(key)) else { continue };
-            let has_gained = |pool: &&PoolHealth| {
-                pool.parts > before.pools.iter().find(|one| one.is_same_as(pool)).map_or(0, |one| one.parts)
+            let has_gained = |pool: &&PoolUsage| {
+                pool.parts > before.pools.iter().find(|one| one.id == pool.id).map_or(0, |one| one.parts)
             };
             let gainers = record.pools.iter().map(|pool| &pool.health).filter(has_gained);
-            let mut pools: Vec<_> = gainers.map(|pool| pool.name.clone()).collect();
+            let mut pools: Vec<_> = gainers.map(|pool| pool.id.cluster.clone()).collect();
             pools.dedup();
             if pools.is_empty() {
                 continue;

@@ -1,6 +1,6 @@
 //! Adds timeline entries when workloads fail over, fail back, go down and recover.
 
-use mcdns_engine::{PoolHealth, RecordHealth, WorkloadState};
+use mcdns_engine::{PoolUsage, RecordHealth, RecordUsage, WorkloadState};
 use mcdns_model::{ClusterName, RecordId, Timestamp, collections::CollectBTree as _, traffic::PoolState};
 
 use super::{Recorder, Subject};
@@ -51,10 +51,11 @@ impl Recorder {
     ) {
         self.unresolved.records.retain(|key, _| health.records.contains_key(key));
         for (key, record) in &health.records {
-            let pools = record
-                .pools
-                .iter()
-                .map(|pool| PoolHealth { is_served: pool.health.is_preferred, ..pool.health.clone() });
+            let active = RecordUsage::active_tier(record.pools.iter().map(|pool| &pool.health));
+            let pools = record.pools.iter().map(|pool| {
+                let is_preferred = active.is_none_or(|active| pool.health.tier <= active);
+                PoolUsage { parts: is_preferred.into(), ..pool.health.clone() }
+            });
             let before =
                 RecordHealth { state: WorkloadState::Healthy, pools: pools.collect(), unserved_locations: Vec::new() };
             self.record_workload(timeline, health, (key, record), &before, now);
@@ -87,22 +88,22 @@ impl Recorder {
     fn transitions(&self, key: &RecordId, record: &TrackedRecord, before: &RecordHealth) -> Vec<Transition> {
         let outage = self.unresolved.records.get(key);
         let is_reported_down = outage.is_some_and(|outage| outage.is_down);
-        let has_left = |pool: &PoolHealth| outage.is_some_and(|outage| outage.left.contains(&pool.name));
-        let earlier = |pool: &PoolHealth| before.pools.iter().find(|other| other.is_same_as(pool));
-        let was_served = |pool: &PoolHealth| earlier(pool).is_some_and(|earlier| earlier.is_served);
+        let has_left = |pool: &PoolUsage| outage.is_some_and(|outage| outage.left.contains(&pool.id.cluster));
+        let earlier = |pool: &PoolUsage| before.pools.iter().find(|other| other.id == pool.id);
+        let was_served = |pool: &PoolUsage| earlier(pool).is_some_and(|earlier| earlier.is_served());
         let pools = || record.pools.iter().map(|pool| &pool.health);
         // The timeline knows only which clusters have left. For one of several record sets, the previous health decides.
-        let is_tracked_set = |pool: &PoolHealth| pool.set.is_some() && self.has_started;
-        let is_out = |pool: &PoolHealth| pool.fault.is_some() && !pool.is_served;
-        let is_reported = |pool: &PoolHealth| has_left(pool) && !is_tracked_set(pool);
-        let failed = || pools().filter(|pool| pool.fault.is_some() && was_served(pool) && !is_reported(pool));
-        let has_returned = |pool: &PoolHealth| {
-            let has_failed_set = pools().any(|other| other.name == pool.name && is_out(other));
+        let is_tracked_set = |pool: &PoolUsage| pool.id.set.is_some() && self.has_started;
+        let is_out = |pool: &PoolUsage| pool.problem().is_some() && !pool.is_served();
+        let is_reported = |pool: &PoolUsage| has_left(pool) && !is_tracked_set(pool);
+        let failed = || pools().filter(|pool| pool.problem().is_some() && was_served(pool) && !is_reported(pool));
+        let has_returned = |pool: &PoolUsage| {
+            let has_failed_set = pools().any(|other| other.id.cluster == pool.id.cluster && is_out(other));
             let was_out = is_tracked_set(pool) && earlier(pool).is_some_and(is_out);
-            pool.is_served && has_left(pool) && (was_out || !has_failed_set)
+            pool.is_served() && has_left(pool) && (was_out || !has_failed_set)
         };
         // A new workload is down until its first Pod is ready, which is no outage.
-        let had_traffic = before.state != WorkloadState::Down && before.pools.iter().any(|pool| pool.is_served);
+        let had_traffic = before.state != WorkloadState::Down && before.pools.iter().any(|pool| pool.is_served());
         match record.state {
             WorkloadState::Unknown => Vec::new(),
             WorkloadState::Down if is_reported_down || !had_traffic => Vec::new(),
@@ -115,13 +116,14 @@ impl Recorder {
                 vec![down]
             }
             _ if is_reported_down => {
-                let serving = pools().filter(|pool| pool.is_served).map(|pool| pool.name.clone());
+                let serving = pools().filter(|pool| pool.is_served()).map(|pool| pool.id.cluster.clone());
                 vec![Transition { kind: EntryKind::Recovered, cause: String::new(), pools: serving.collect() }]
             }
             _ => {
                 let returned: Vec<_> = pools().filter(|pool| has_returned(pool)).collect();
-                let was_pinned =
-                    |pool: &&PoolHealth| earlier(pool).is_some_and(|one| one.fault == Some(PoolState::AwaitsFailback));
+                let was_pinned = |pool: &&PoolUsage| {
+                    earlier(pool).is_some_and(|one| one.problem() == Some(PoolState::AwaitsFailback))
+                };
                 let failback = Transition {
                     kind: EntryKind::Failback,
                     cause: if returned.iter().any(was_pinned) {
@@ -129,9 +131,9 @@ impl Recorder {
                     } else {
                         name_sets(&returned).unwrap_or_default()
                     },
-                    pools: returned.iter().map(|pool| pool.name.clone()).collect(),
+                    pools: returned.iter().map(|pool| pool.id.cluster.clone()).collect(),
                 };
-                let failover = failure(EntryKind::Failover, failed().filter(|pool| !pool.is_served));
+                let failover = failure(EntryKind::Failover, failed().filter(|pool| !pool.is_served()));
                 [failback, failover].into_iter().filter(|transition| !transition.pools.is_empty()).collect()
             }
         }
@@ -139,17 +141,17 @@ impl Recorder {
 }
 
 /// The loss of these pools. The worst of their faults is its cause.
-fn failure<'a>(kind: EntryKind, pools: impl Iterator<Item = &'a PoolHealth>) -> Transition {
+fn failure<'a>(kind: EntryKind, pools: impl Iterator<Item = &'a PoolUsage>) -> Transition {
     let pools: Vec<_> = pools.collect();
-    let worst = pools.iter().filter_map(|pool| pool.fault).min();
+    let worst = pools.iter().filter_map(|pool| pool.problem()).min();
     let mut cause = worst.map_or_else(|| "no cluster has a usable target".to_owned(), |fault| fault.brief().alone());
     cause.extend(name_sets(&pools).map(|sets| format!(" ({sets})")));
-    Transition { kind, cause, pools: pools.into_iter().map(|pool| pool.name.clone()).collect() }
+    Transition { kind, cause, pools: pools.into_iter().map(|pool| pool.id.cluster.clone()).collect() }
 }
 
 /// Names the record sets among these pools that their clusters do not identify, if there are any.
-fn name_sets(pools: &[&PoolHealth]) -> Option<String> {
-    let labels: Vec<_> = pools.iter().filter(|pool| pool.set.is_some()).map(|pool| pool.label()).collect();
+fn name_sets(pools: &[&PoolUsage]) -> Option<String> {
+    let labels: Vec<_> = pools.iter().filter(|pool| pool.id.set.is_some()).map(|pool| pool.id.to_string()).collect();
     let noun = if labels.len() == 1 { "record set" } else { "record sets" };
     (!labels.is_empty()).then(|| format!("{noun} {}", labels.join(", ")))
 }

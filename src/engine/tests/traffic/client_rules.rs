@@ -186,7 +186,7 @@ fn clients_that_must_stay_block_a_drain_of_their_last_pool() {
     federation.drain_from("c", Some("a"));
     federation.wait_until(1000);
     assert_eq!((federation.by_rule(), federation.drain_phase("c")), ("c=3".into(), DrainPhase::Blocked));
-    let steps = federation.engine.inspect().explain_traffic(&global(), &ClientMap::default(), None).unwrap().steps;
+    let steps = federation.engine.inspect().explain_traffic(&global()).unwrap().steps;
     assert!(steps.iter().any(|step| step.summary.contains("no healthy destination in rule r0")), "{steps:?}");
 }
 
@@ -257,7 +257,12 @@ fn explanations_and_simulations_name_the_rule() {
     let mut federation = with_policy(THREE, ruled("stay c | leave a"));
     let explain = |federation: &Federation, client: &str| {
         let client: Option<IpAddr> = client.parse().ok();
-        federation.engine.inspect().explain_traffic(&global(), &ClientMap::default(), client).expect("steered")
+        federation
+            .engine
+            .inspect()
+            .for_client(&ClientMap::default(), client)
+            .explain_traffic(&global())
+            .expect("steered")
     };
     let explained = explain(&federation, "192.0.0.7");
     assert_eq!(explained.steps[0].summary, "192.0.0.7 matches rule r0; rule r0 answers with c");

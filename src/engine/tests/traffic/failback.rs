@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use mcdns_answer::clients::ClientMap;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, SiteContacts, WorkloadState};
 use mcdns_model::{
@@ -140,7 +139,7 @@ fn a_pin_holds_until_its_id_is_resumed_and_says_since_when() {
         "{problems:?}"
     );
     let name = level("").parse().expect("a name");
-    let explained = federation.engine.inspect().explain_traffic(&name, &ClientMap::default(), None).expect("steered");
+    let explained = federation.engine.inspect().explain_traffic(&name).expect("steered");
     assert!(explained.steps.iter().any(|step| step.summary.ends_with(&text)), "{explained:?}");
 
     federation.load(vec![file_policy(Policy { ttl: Some(5), ..manual("a | b | c") })]);
@@ -167,7 +166,7 @@ fn no_level_leads_to_the_old_primary_until_a_manual_failback(#[case] seconds: i6
     let name: OwnerName = level("us1.us").parse().expect("a name");
     let withdrawn = federation.engine.default_view().withdrawn_levels(&[name.clone()].into());
     assert!(withdrawn.contains(&name), "a publisher need not hold the deletion");
-    let explained = federation.engine.inspect().explain_traffic(&name, &ClientMap::default(), None).expect("steered");
+    let explained = federation.engine.inspect().explain_traffic(&name).expect("steered");
     let step = explained.steps.iter().find(|step| step.step == "failover").expect("a step");
     assert!(step.summary.contains("pin") && step.removed.contains_key("a"), "{step:?}");
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-use mcdns_answer::{clients::ClientMap, explain_steering};
+use mcdns_answer::explain_steering;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{
     EmptyLevels, NameState, Options, ReadinessTimes, Scenario, SimulatedOutcome, Simulator, TrafficEventKind,
@@ -85,7 +85,7 @@ fn every_output_follows_the_failure_of_one_family() {
     let endpoints = federation.endpoints(RecordKind::Service).join("\n");
     assert!(!endpoints.contains("fd::1") && endpoints.matches("fd::2").count() == 4, "{endpoints}");
     assert_eq!(federation.engine.take_traffic_update().events[&record()].kind, TrafficEventKind::Failover);
-    let steps = federation.engine.inspect().explain_traffic(&global(), &ClientMap::default(), None).unwrap().steps;
+    let steps = federation.engine.inspect().explain_traffic(&global()).unwrap().steps;
     assert_eq!(steps[3].summary, "IPv4: tier 1 is active; IPv6: tier 2 is active");
     federation.fail(&["fd::1", "fd::2", "fd::3"]);
     assert!(federation.report().contains("no IPv6 address passes its health check"), "{}", federation.report());

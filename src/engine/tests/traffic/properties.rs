@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{NameState, RecordUsage, Scenario, Simulator};
 use mcdns_model::{
     ConditionStatus, Observation, Resource, ResourceKind,
@@ -128,7 +127,7 @@ proptest! {
         federation.wait_until(seconds);
         let engine = &federation.engine;
         let summary = engine.inspect().summary_of(&record()).unwrap();
-        let routing = engine.inspect().routing(&summary.names[0], &ClientMap::default(), None).unwrap();
+        let routing = engine.inspect().routing(&summary.names[0]).unwrap();
         let used: Vec<_> = routing.shares.iter().filter(|share| share.actual > 0.0).map(|share| share.pool.clone()).collect();
         prop_assert_eq!(BTreeSet::from_iter(&used), BTreeSet::from_iter(&routing.levels[0].answering));
         prop_assert_eq!(used.is_empty(), summary.usage.state == NameState::NoAddresses);
@@ -136,7 +135,7 @@ proptest! {
         let wanted: f64 = routing.shares.iter().map(|share| share.wanted).sum();
         prop_assert!(used.is_empty() || parts.abs_diff(RecordUsage::WHOLE) < 5 && (wanted - 100.0).abs() < 0.001);
         let drains: Vec<_> = engine.traffic().drain_names().cloned().collect();
-        for cluster in summary.usage.pools.iter().map(|pool| pool.name.clone()) {
+        for cluster in summary.usage.pools.iter().map(|pool| pool.id.cluster.clone()) {
             let failure = Scenario::Fail { clusters: vec![cluster.to_string()], regions: Vec::new() };
             for scenario in [failure, Scenario::Undrain(cluster, drains.clone())] {
                 prop_assert_eq!(Simulator::for_scenario(engine, &scenario).simulate(&scenario, Duration::ZERO), Simulator::new(engine).simulate(&scenario, Duration::ZERO));

@@ -100,6 +100,8 @@ impl<'a> RecordDrains<'a> {
             };
             DrainResult {
                 name: drain.name.clone(),
+                cluster: drain.spec.cluster.clone(),
+                percent: drain.phase().map(|_| drain.percent),
                 effect,
                 blocking_rule: blocked.and_then(|(rule, _)| rule.cloned()),
                 remaining: remaining_addresses(key, &general.pools, &decisions[0].1, is_drained),

@@ -224,7 +224,13 @@ fn drains_and_traffic_policies_take_precedence_and_explain_says_what_applies() {
     assert_finding(&files, "there is no cluster c8");
     let explain = |files: &Files, client: &str| {
         let name = OwnerName::parse(GLOBAL).expect("a name");
-        files.engine.inspect().explain_traffic(&name, &clients(files), client.parse().ok()).expect("traffic").steps
+        files
+            .engine
+            .inspect()
+            .for_client(&clients(files), client.parse().ok())
+            .explain_traffic(&name)
+            .expect("traffic")
+            .steps
     };
     let (source, steps) = ("GlobalTrafficPolicy shop/web in c2 (FailOver)", explain(&files, "10.2.0.1"));
     assert_eq!(steps[0].summary, format!("{source} applies to this client"));

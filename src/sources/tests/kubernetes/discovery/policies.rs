@@ -1,6 +1,6 @@
 //! Policies, drains, DNSEndpoints, findings and explanations of discovered names.
 
-use mcdns_answer::clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates};
+use mcdns_answer::clients::{ClientNetwork, ClientOptions, Coordinates};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
@@ -68,11 +68,7 @@ fn federation() -> Files {
 
 fn explain(files: &Files, name: &str) -> String {
     let name = OwnerName::parse(name).expect("a name");
-    format!(
-        "{:?} {:?}",
-        files.engine.inspect().explain(&name),
-        files.engine.inspect().explain_traffic(&name, &ClientMap::default(), None)
-    )
+    format!("{:?} {:?}", files.engine.inspect().explain(&name), files.engine.inspect().explain_traffic(&name))
 }
 
 #[track_caller]
@@ -153,7 +149,7 @@ fn weights_follow_the_endpoints_of_the_exports() {
     put_policy(&mut files, "a", "Service web", "weights: {from: ReadyEndpoints}");
     files.put("members/paris/more.yaml", &slice("web", true).replace("web-1", "web-2").replace("10.0.0.1", "10.0.0.2"));
     let name = OwnerName::parse(GLOBAL).expect("a name");
-    let traffic = files.engine.inspect().explain_traffic(&name, &ClientMap::default(), None).expect("a policy");
+    let traffic = files.engine.inspect().explain_traffic(&name).expect("a policy");
     assert_eq!(traffic.pools.iter().map(|pool| pool.weight).collect::<Vec<_>>(), [Some(10), Some(20)]);
 
     files.remove("members/ohio/slice.yaml");

@@ -3,7 +3,7 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::discovery::{DiscoveryOptions, SourceKind};
 
-use super::fixture::{Files, clients, slice};
+use super::fixture::{Files, slice};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const REGIONAL: &str = "web.shop.galactic.svc.us.example.com";
@@ -49,8 +49,7 @@ fn the_old_names_of_a_service_end_with_the_old_domain() {
     }
     assert!(files.addresses("web.shop.other.svc.example.net").is_empty());
     for (regional, global) in [(REGIONAL, GLOBAL), (&renamed[1], &renamed[0])] {
-        let routing =
-            files.engine.inspect().routing(&OwnerName::parse(regional).unwrap(), &clients(&files), None).unwrap();
+        let routing = files.engine.inspect().routing(&OwnerName::parse(regional).unwrap()).unwrap();
         assert_eq!(routing.levels[0].name.to_string(), global);
     }
 

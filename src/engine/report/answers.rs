@@ -1,0 +1,172 @@
+//! The part of a report that previews compare: the pools in the answers at every name of a record.
+
+use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc, time::Duration};
+
+use mcdns_dns::{OwnerName, Ttl};
+use mcdns_model::{
+    ClusterName, RecordId,
+    collections::SortedMap,
+    steering::TargetProblem,
+    traffic::{AddressVerdict, Family, Pool, PoolState},
+};
+
+use super::WorkloadReport;
+use crate::{
+    layer::{LayerReader, WantedContent},
+    options::TrafficOptions,
+    traffic::{AudienceResult, Coverage, Evaluation, RemainingAddress, remaining_addresses},
+};
+
+/// The pools that a policy's health check covers completely, each with the time that the check takes to fail.
+pub(crate) type CheckedPools = SortedMap<ClusterName, Duration>;
+
+/// The pools in the answers at a name for each address family, each with whether it is healthy.
+pub(crate) type AnsweringPools = SortedMap<(ClusterName, Family), bool>;
+
+/// A name, and the clients that ask for it.
+pub(crate) type Audience = (OwnerName, Clients);
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Clients {
+    /// Those of mcdns that match no client rule.
+    Others,
+    OfRule(Arc<str>),
+    /// Those of Route 53 in a location that a record set declares.
+    InLocation(String),
+}
+
+/// The answers at the names of one record.
+#[derive(Debug, Default)]
+pub(crate) struct RecordAnswers {
+    pub(crate) names: SortedMap<Audience, AnsweringPools>,
+    /// The records that serve one host name together, if this record answers for all of them.
+    pub(crate) members: Vec<RecordId>,
+    pub(crate) ttl: Ttl,
+    /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
+    pub(crate) is_idle: bool,
+    pub(crate) goes_to_route53: bool,
+    pub(crate) checked: CheckedPools,
+    /// Host names of load balancers that have no address, each with its cluster.
+    pub(crate) unresolved: Vec<(ClusterName, Arc<str>)>,
+    /// The addresses of the removed pools that other pools still serve.
+    pub(crate) remaining: BTreeSet<RemainingAddress>,
+}
+
+impl WorkloadReport {
+    /// Returns this server's answers at every name that the record `key` owns in `layer`, and has a pool for. `removed`
+    /// has the pools whose remaining addresses are wanted.
+    pub(crate) fn answers(
+        &self,
+        key: &RecordId,
+        layer: LayerReader<'_>,
+        options: &TrafficOptions,
+        removed: &BTreeSet<ClusterName>,
+    ) -> RecordAnswers {
+        let evaluation = &self.record.traffic;
+        let general = &evaluation.general;
+        let mut names = layer.context().coverage(&self.record);
+        let aliases = self.record.wanted.iter().filter(|(_, wanted)| matches!(wanted, WantedContent::Prefix(_)));
+        names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
+        let is_own = |name: &OwnerName| {
+            layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
+        };
+        let mut record = RecordAnswers {
+            ttl: self.record.ttl,
+            is_idle: evaluation.is_idle(),
+            goes_to_route53: layer.context().goes_to_route53(&self.record),
+            checked: checked_pools(evaluation, options),
+            ..RecordAnswers::default()
+        };
+        for (name, at) in names.iter().filter(|(name, _)| is_own(name)) {
+            record.names.insert((name.clone(), Clients::Others), pools_after_cnames(evaluation, &names, at));
+            if matches!(at, Coverage::Level { .. }) {
+                continue;
+            }
+            for (index, rule) in general.policy.client_rules.iter().enumerate() {
+                let pools = answering_pools(evaluation, &evaluation.destinations(index), at);
+                record.names.insert((name.clone(), Clients::OfRule(rule.name.clone())), pools);
+            }
+            for location in evaluation.declared_locations() {
+                let clients = Clients::InLocation(location.clients.to_string());
+                record.names.insert((name.clone(), clients), pools_for_location(evaluation, &location.answering));
+            }
+        }
+        if !record.names.is_empty() {
+            record.remaining = remaining_addresses(key, &general.pools, general.own(), |pool| removed.contains(pool));
+        }
+        for cluster in self.clusters() {
+            record.unresolved.extend(cluster.load_balancer.problems.iter().filter_map(|problem| match problem {
+                TargetProblem::Unresolved(host) => Some((cluster.name().clone(), host.clone())),
+                _ => None,
+            }));
+        }
+        let shared = layer.model().shared_host_of(key).filter(|shared| shared.lead == *key);
+        record.members.extend(shared.into_iter().flat_map(|shared| shared.members.keys().cloned()));
+        record
+    }
+
+    /// Returns the pools, each with the verdict of its health check: passing if any address passes, and otherwise failing
+    /// if any fails.
+    pub(crate) fn verdicts(&self) -> impl Iterator<Item = (&Pool, AddressVerdict)> {
+        let AudienceResult { pools, health, .. } = &self.record.traffic.general;
+        pools.iter().map(|pool| {
+            let has = |verdict: &AddressVerdict| pool.each_address().any(|address| health.verdict(address) == *verdict);
+            let verdict = [AddressVerdict::Passing, AddressVerdict::Failing].into_iter().find(has);
+            (pool, verdict.unwrap_or(AddressVerdict::Unknown))
+        })
+    }
+}
+
+fn checked_pools(evaluation: &Evaluation, options: &TrafficOptions) -> CheckedPools {
+    let Some(check) = &evaluation.check else { return SortedMap::new() };
+    let time = check.detection_time();
+    let is_allowed = |address| options.limits.refusal((address, check.port).into()).is_none();
+    let pools = evaluation.general.pools.iter().filter(|pool| pool.addresses().into_iter().all(is_allowed));
+    pools.map(|pool| (pool.name.clone(), time)).collect()
+}
+
+/// Returns the pools at a name, or at the level to which it falls back.
+fn pools_after_cnames(
+    evaluation: &Evaluation,
+    names: &SortedMap<OwnerName, Coverage>,
+    at: &Coverage,
+) -> AnsweringPools {
+    let answers = answering_pools(evaluation, &[&evaluation.general], at);
+    match at {
+        Coverage::Level { above, .. } if answers.is_empty() && evaluation.general.climbs => {
+            names.get(above).map_or(answers, |above| pools_after_cnames(evaluation, names, above))
+        }
+        _ => answers,
+    }
+}
+
+/// Returns the pools that answer at a name according to any of `parts`, which are `whole` or its client rules.
+fn answering_pools(whole: &Evaluation, parts: &[&AudienceResult], at: &Coverage) -> AnsweringPools {
+    let is_up = |pool: &Pool| {
+        let index = whole.general.pools.iter().position(|other| other.is_same_as(pool));
+        let passes = |address: &IpAddr| whole.health.verdict(*address) == AddressVerdict::Passing;
+        let state = index.map(|index| whole.outcome(index).state);
+        state.is_some_and(|state| state.is_working() || state == PoolState::KeptByCheck)
+            || pool.addresses().iter().any(passes)
+    };
+    let mut answers = SortedMap::new();
+    for (part, (_, decision)) in parts.iter().flat_map(|part| repeat(part).zip(&part.stages)) {
+        for family in &decision.families {
+            let pools = part.family_at(decision, family, at).into_iter().map(|one| &part.pools[one.index]);
+            answers.extend(pools.map(|pool| ((pool.name.clone(), family.family), is_up(pool) && !family.failed_open)));
+        }
+    }
+    answers
+}
+
+/// Returns the pools with which Route 53 answers a location. `answering` has their indices, and whether each is healthy.
+fn pools_for_location(evaluation: &Evaluation, answering: &[(usize, bool)]) -> AnsweringPools {
+    let mut answers = SortedMap::new();
+    for (index, is_healthy) in answering {
+        let pool = &evaluation.general.pools[*index];
+        // A named target needs no addresses.
+        let families = Family::ALL.into_iter().filter(|family| pool.targets.is_empty() || family.is_in(pool));
+        answers.extend(families.map(|family| ((pool.name.clone(), family), *is_healthy)));
+    }
+    answers
+}
