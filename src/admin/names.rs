@@ -71,8 +71,11 @@ pub struct PoolSummary {
     /// The identifier of one of the cluster's record sets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub set: Option<String>,
-    /// Its percentage of the traffic of clients whose location is unknown.
+    /// Its percentage of the traffic of clients whose location is unknown. It is that of IPv4, if the name has any.
     pub share: f64,
+    /// Its percentage of the IPv6 traffic. Absent unless the two address families differ.
+    #[serde(default, rename = "ipv6Share", skip_serializing_if = "Option::is_none")]
+    pub ipv6_share: Option<f64>,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub down: bool,
     /// Whether only the cluster is down, and a health check passes there. Absent if false.
@@ -93,14 +96,23 @@ impl PoolSummary {
         mcdns_model::traffic::pool_label(&self.name, self.set.as_deref())
     }
 
-    /// What follows its name in a list of pools: its `share` as text, and whether it fails.
-    pub fn describe(&self, share: &str) -> String {
-        match (self.down, self.share > 0.0) {
+    /// What follows its name in a list of pools: its shares, each as `percent` words it, and whether it fails.
+    pub fn describe(&self, percent: impl Fn(f64) -> String) -> String {
+        let share = match self.ipv6_share {
+            Some(ipv6) => format!("{} (IPv6 {})", percent(self.share), percent(ipv6)),
+            None => percent(self.share),
+        };
+        match (self.down, self.is_served()) {
             _ if self.passes_check => format!("{share} (passes its check)"),
-            (false, _) => share.to_owned(),
+            (false, _) => share,
             (true, true) => format!("{share} (failing)"),
             (true, false) => "(failing)".to_owned(),
         }
+    }
+
+    /// Whether it gets traffic of either address family.
+    pub fn is_served(&self) -> bool {
+        self.share > 0.0 || self.ipv6_share > Some(0.0)
     }
 }
 
@@ -244,11 +256,13 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
 }
 
 /// Returns the pools of a record, with their shares at its global name or hosts.
-fn global_pools(pools: &[PoolUsage]) -> Vec<PoolSummary> {
+pub(crate) fn global_pools(pools: &[PoolUsage]) -> Vec<PoolSummary> {
+    let percent = |parts| f64::from(parts) * 100.0 / f64::from(RecordUsage::WHOLE);
     let pools = pools.iter().map(|pool| PoolSummary {
         name: pool.id.cluster.to_string(),
         set: pool.id.set.as_deref().map(str::to_owned),
-        share: f64::from(pool.parts) * 100.0 / f64::from(RecordUsage::WHOLE),
+        share: percent(pool.parts),
+        ipv6_share: pool.ipv6_parts.map(percent),
         down: pool.is_down,
         passes_check: pool.passes_check,
     });

@@ -162,12 +162,13 @@ fn answers(answers: &[Answered], name: &str) -> Markup {
 }
 
 fn shares(shares: &[PoolSplit]) -> Markup {
+    let ipv6 = |share: Option<f64>| html! { @if let Some(share) = share { span.note { "IPv6: " (percent(share)) } } };
     let rows = html! {
         @for share in shares {
             tr data-pool=(share.pool) {
                 td { (widgets::set_link(&share.pool, share.set.as_deref())) }
-                td { div.meter.wanted { (widgets::bar(share.wanted)) (percent(share.wanted)) } }
-                td { div.meter { (widgets::bar(share.actual)) (percent(share.actual)) } }
+                td { div.meter.wanted { (widgets::bar(share.wanted)) (percent(share.wanted)) } (ipv6(share.wanted_ipv6)) }
+                td { div.meter { (widgets::bar(share.actual)) (percent(share.actual)) } (ipv6(share.actual_ipv6)) }
             }
         }
     };

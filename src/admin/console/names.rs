@@ -92,9 +92,9 @@ pub(super) fn table(names: &[NameSummary], shows_views: bool) -> Markup {
                 td { @if let Some(state) = name.health { (widgets::name_state(state, name.state, &name.unserved_locations)) } }
                 td {
                     @for pool in pools.iter().take(POOLS) {
-                        a.chip.idle[pool.share <= 0.0] href=(link("/ui/cluster", &[("name", &pool.name)])) {
+                        a.chip.idle[!pool.is_served()] href=(link("/ui/cluster", &[("name", &pool.name)])) {
                             @if pool.down && !pool.passes_check { (Tone::Bad.icon()) }
-                            (pool.label()) " " b { (pool.describe(&percent(pool.share))) }
+                            (pool.label()) " " b { (pool.describe(percent)) }
                         }
                     }
                     @if pools.len() > POOLS { span.note { "and " (pools.len() - POOLS) " more" } }

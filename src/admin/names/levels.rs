@@ -57,6 +57,7 @@ impl LevelName {
             name: split.pool.clone(),
             set: None,
             share: split.actual,
+            ipv6_share: split.actual_ipv6,
             down: usage.pools.iter().any(|pool| *pool.id.cluster == *split.pool && pool.is_down),
             passes_check: usage.pools.iter().any(|pool| *pool.id.cluster == *split.pool && pool.passes_check),
         });

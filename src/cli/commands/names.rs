@@ -79,7 +79,7 @@ fn row(name: &NameSummary, output: Output) -> Vec<String> {
         };
         output.paint(paint, if name.unserved_locations.is_empty() { state_label(state) } else { PARTLY_DOWN })
     });
-    let describe = |pool: &PoolSummary| format!("{} {}", pool.label(), pool.describe(&format!("{:.0}%", pool.share)));
+    let describe = |pool: &PoolSummary| format!("{} {}", pool.label(), pool.describe(|share| format!("{share:.0}%")));
     let pools: Vec<String> = name.detailed_pools().iter().map(describe).collect();
     let traffic = (!pools.is_empty()).then(|| pools.join(", "));
     let cells = [Some(name.name.clone()), state, traffic, name.record.clone()];

@@ -5,7 +5,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Inspector;
-use crate::report::{Clusters, LevelRouting, PoolAnswer};
+use crate::{
+    report::{Clusters, LevelRouting},
+    traffic::traffic_percents,
+};
 
 /// Where the names of one record lead.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -19,8 +22,10 @@ pub struct NameRouting {
     pub shares_by_set: Vec<PoolSplit>,
 }
 
-/// The percentages of a name's traffic that one pool should get and does get.
+/// The percentages of a name's traffic that one pool should get and does get. They are those of IPv4, if the
+/// name has any.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct PoolSplit {
     /// The cluster or external target.
     pub pool: String,
@@ -31,6 +36,12 @@ pub struct PoolSplit {
     pub wanted: f64,
     /// In this server's answers.
     pub actual: f64,
+    /// `wanted` for IPv6. Absent unless the two address families differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted_ipv6: Option<f64>,
+    /// `actual` for IPv6. Absent unless the two address families differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actual_ipv6: Option<f64>,
 }
 
 impl NameRouting {
@@ -48,6 +59,8 @@ impl PoolSplit {
             set: None,
             wanted: pools.iter().map(|one| one.wanted).sum(),
             actual: pools.iter().map(|one| one.actual).sum(),
+            wanted_ipv6: pools.iter().map(|pool| pool.wanted_ipv6).sum(),
+            actual_ipv6: pools.iter().map(|pool| pool.actual_ipv6).sum(),
         }
     }
 }
@@ -58,13 +71,16 @@ impl Inspector<'_> {
         let (key, coverage) = self.traffic_subject(name)?;
         let report = self.report(&key, Clusters::WithObjects)?;
         let at_name = report.at(&coverage, self.client);
-        let split = |answer: &PoolAnswer<'_>| PoolSplit {
-            pool: answer.pool.name.to_string(),
-            set: answer.pool.qualifier().map(ToString::to_string),
-            wanted: answer.wanted.iter().map(|share| share.traffic).sum(),
-            actual: answer.shares.iter().map(|share| share.traffic).sum(),
-        };
-        let by_set: Vec<_> = at_name.candidates().filter(|answer| answer.pool.is_present()).map(split).collect();
+        let pools: Vec<_> = at_name.candidates().filter(|answer| answer.pool.is_present()).collect();
+        let wanted = traffic_percents(&Vec::from_iter(pools.iter().map(|answer| answer.wanted)));
+        let actual = traffic_percents(&Vec::from_iter(pools.iter().map(|answer| answer.shares)));
+        let mut by_set = Vec::new();
+        for (answer, ((wanted, wanted_ipv6), (actual, actual_ipv6))) in pools.iter().zip(wanted.into_iter().zip(actual))
+        {
+            let pool = answer.pool.name.to_string();
+            let set = answer.pool.qualifier().map(ToString::to_string);
+            by_set.push(PoolSplit { pool, set, wanted, actual, wanted_ipv6, actual_ipv6 });
+        }
         Some(NameRouting {
             levels: report.levels(self.layer.records().get(&key)?.global_of(name), self.facts),
             shares: by_set.chunk_by(|one, other| one.pool == other.pool).map(PoolSplit::of_cluster).collect(),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{compute::ComputedRecord, locations::UnservedLocation};
-use crate::traffic::{Coverage, Evaluation, Shares};
+use crate::traffic::{Coverage, Evaluation, traffic_percents};
 
 /// The health of the names of a record, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -56,8 +56,10 @@ struct SetUsage {
 pub struct PoolUsage {
     /// Its identity.
     pub id: PoolId,
-    /// The pool's share of the traffic, out of [`RecordUsage::WHOLE`].
+    /// The pool's share of the traffic, out of [`RecordUsage::WHOLE`]. It is that of IPv4, if the record has any.
     pub parts: u32,
+    /// Its share of the IPv6 traffic, if the record divides that differently.
+    pub ipv6_parts: Option<u32>,
     /// Whether the cluster, its endpoints or one of its addresses is down.
     pub is_down: bool,
     /// Whether only the cluster is down, and the pool passes a check.
@@ -93,6 +95,7 @@ impl PoolUsage {
         Self {
             id: cluster.into(),
             parts: 0,
+            ipv6_parts: None,
             is_down: false,
             passes_check: false,
             fault,
@@ -105,7 +108,7 @@ impl PoolUsage {
 
     /// Whether the answers have its addresses.
     pub fn is_served(&self) -> bool {
-        self.parts > 0
+        self.parts > 0 || self.ipv6_parts > Some(0)
     }
 
     /// Returns what it does for its record.
@@ -138,6 +141,7 @@ impl PoolUsage {
         Self {
             id: pools[0].id.cluster.clone().into(),
             parts: pools.iter().map(|pool| pool.parts).sum(),
+            ipv6_parts: pools.iter().map(|pool| pool.ipv6_parts).sum(),
             is_down: pools.iter().any(|pool| pool.is_down),
             passes_check: pools.iter().all(|pool| pool.passes_check),
             fault: pools.iter().filter_map(|pool| pool.fault).min(),
@@ -156,7 +160,7 @@ impl PoolUsage {
         self.fault.is_some_and(PoolState::is_cluster_outage)
     }
 
-    fn of(traffic: &Evaluation, index: usize, shares: Shares) -> Self {
+    fn of(traffic: &Evaluation, index: usize, (percent, ipv6_percent): (f64, Option<f64>)) -> Self {
         let pool = &traffic.general.pools[index];
         let decided = &traffic.general.own().pools[index];
         let state = traffic.outcome(index).state;
@@ -170,7 +174,8 @@ impl PoolUsage {
         };
         Self {
             id: pool.id(),
-            parts: parts(shares.iter().map(|share| share.traffic).sum()),
+            parts: parts(percent),
+            ipv6_parts: ipv6_percent.map(parts),
             is_down,
             passes_check: traffic.is_kept_by_check(index),
             fault: (state.is_fault() && !is_passive).then_some(state),
@@ -213,17 +218,18 @@ impl RecordUsage {
     pub(super) fn of(computed: &ComputedRecord, unserved: Vec<UnservedLocation>) -> Self {
         let traffic = &computed.traffic;
         let mut pools = Vec::with_capacity(traffic.general.pools.len());
-        for (index, shares) in traffic.general.actual_shares(&Coverage::Global, None).into_iter().enumerate() {
+        let shares = traffic.general.actual_shares(&Coverage::Global, None);
+        for (index, percents) in traffic_percents(&shares).into_iter().enumerate() {
             let pool = &traffic.general.pools[index];
             // Without a policy, a cluster that lacks the workload is not expected to serve it, and is omitted.
             let is_expected =
                 pool.is_present() || matches!(pool.exclusion, Some(Exclusion::NoLoadBalancer | Exclusion::Cordoned));
             if is_expected || !traffic.general.is_plain {
-                pools.push(PoolUsage::of(traffic, index, shares));
+                pools.push(PoolUsage::of(traffic, index, percents));
             }
         }
         let has_passing = traffic.health.addresses.values().any(|verdict| *verdict == AddressVerdict::Passing);
-        let state = if pools.iter().all(|pool| pool.parts == 0) {
+        let state = if !pools.iter().any(PoolUsage::is_served) {
             NameState::NoAddresses
         } else if traffic.is_idle() {
             NameState::NoReadyEndpoints

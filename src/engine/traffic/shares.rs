@@ -1,7 +1,7 @@
 //! How the traffic of a name is divided among its pools, for overviews.
 //!
-//! Shares are computed, not measured. If each answer has one pool, the shares follow the weights, and both address
-//! families count equally. Otherwise the shares follow the number of addresses, because clients pick among those.
+//! Shares are computed, not measured. If each answer has one pool, the shares follow the weights. Otherwise they
+//! follow the number of addresses, because clients pick among those. Each address family is divided by itself.
 
 use mcdns_answer::clients::{HashedLocation, Position, Proximity};
 use mcdns_model::{
@@ -25,6 +25,16 @@ pub(crate) struct Share {
 
 /// The shares of one pool in IPv4 and in IPv6.
 pub(crate) type Shares = [Share; 2];
+
+/// Returns each pool's percentage of the IPv4 traffic, or of the IPv6 traffic if there is no other. If the two families
+/// are divided differently, each pool also has its percentage of IPv6.
+pub(crate) fn traffic_percents(pools: &[Shares]) -> Vec<(f64, Option<f64>)> {
+    let percents = || pools.iter().map(|[ipv4, ipv6]| (ipv4.traffic, ipv6.traffic));
+    let has_ipv4 = percents().any(|(ipv4, _)| ipv4 > 0.0);
+    let has_ipv6 = percents().any(|(_, ipv6)| ipv6 > 0.0);
+    let differ = has_ipv4 && has_ipv6 && percents().any(|(ipv4, ipv6)| (ipv4 - ipv6).abs() > 1e-6);
+    percents().map(|(ipv4, ipv6)| (if has_ipv4 { ipv4 } else { ipv6 }, differ.then_some(ipv6))).collect()
+}
 
 /// A pool that may get traffic at a name.
 struct ShareCandidate<'a> {
@@ -119,23 +129,19 @@ impl AudienceResult {
         let size = |candidate: &ShareCandidate<'_>| {
             if one_pool { f64::from(candidate.weight) } else { count_as_f64(candidate.addresses) }.max(1.0)
         };
-        let mut families: Vec<_> = families.filter(|(_, candidates)| !candidates.is_empty()).collect();
-        if uses_proximity && let Some(client) = client {
-            let proximity =
-                |candidate: &ShareCandidate<'_>| self.proximity(candidate.index, candidate.replaces, client);
-            for (_, candidates) in &mut families {
+        for (family, mut candidates) in families {
+            if uses_proximity && let Some(client) = client {
+                let proximity =
+                    |candidate: &ShareCandidate<'_>| self.proximity(candidate.index, candidate.replaces, client);
                 let nearest = candidates.iter().map(proximity).min();
                 candidates.retain(|candidate| Some(proximity(candidate)) == nearest);
             }
-        }
-        let of_both: f64 = families.iter().flat_map(|(_, candidates)| candidates).map(size).sum();
-        for (family, candidates) in &families {
             let total: f64 = candidates.iter().map(size).sum();
-            let whole = if one_pool { total * count_as_f64(families.len()) } else { of_both };
-            for candidate in candidates {
-                let share = &mut shares[candidate.index][*family as usize];
-                share.traffic += percent * size(candidate) / whole;
-                share.answers += if one_pool { percent * (size(candidate) / total) } else { percent };
+            for candidate in &candidates {
+                let traffic = percent * (size(candidate) / total);
+                let share = &mut shares[candidate.index][family as usize];
+                share.traffic += traffic;
+                share.answers += if one_pool { traffic } else { percent };
             }
         }
     }
