@@ -253,7 +253,7 @@ pub(crate) async fn explain(
     let runtime = admin.runtime.clone();
     let explain = move |state: &State, engine: &ServedView<'_>| {
         let question = Question { name: &name, record_type, client };
-        let explanation = at_server(state, engine, &name);
+        let explanation = at_server(state, &engine.for_client(state.clients(), client), &name);
         let findings = state.source_diagnostics();
         // The engine's snapshot lacks the SkyDNS zones, and denies names that an unread source may have.
         let snapshot = store.load();

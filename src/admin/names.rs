@@ -332,13 +332,12 @@ pub(crate) async fn detail(
     }
     admin
         .view(move |state| {
-            let engine = select_view(state.engine(), detail.view.as_deref(), None)?;
+            let engine = select_view(state.engine(), detail.view.as_deref(), None)?.for_client(state.clients(), client);
             let mut explanation = explain::at_server(state, &engine, &name);
             explanation.hints.extend(state.engine().inspect().view_hints(&name));
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
-            let for_client = engine.for_client(state.clients(), client);
-            detail.traffic = for_client.explain_traffic(&name);
-            detail.routing = for_client.routing(&name);
+            detail.traffic = engine.explain_traffic(&name);
+            detail.routing = engine.routing(&name);
             let changes = crate::explain::changes_behind(state, &name);
             detail.history = changes.iter().take(RECENT_CHANGES).map(|change| Changed::from(&**change)).collect();
             Ok(detail)

@@ -294,7 +294,7 @@ fn clusters(clusters: &[ClusterExplanation], shares: &[PoolSplit]) -> Markup {
             @for one in clusters {
                 tr {
                     td { (widgets::pool_link(&one.cluster)) }
-                    td { @if one.used { (Tone::Good.badge("Used")) } @else { span.faint { "Not used" } } }
+                    td { @if one.is_last_resort { (Tone::Bad.badge("Last resort")) } @else if one.used { (Tone::Good.badge("Used")) } @else { span.faint { "Not used" } } }
                     td.name { (abridged(&one.targets, SHOWN, " ")) }
                     td { (widgets::prose(&one.reason)) }
                 }

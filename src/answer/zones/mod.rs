@@ -56,7 +56,8 @@ pub use signer::{Signers, ZoneSigner};
 pub use snapshot::{PatchError, Snapshot, Zone};
 
 pub use steering::{
-    Chooser, Chosen, EncodedPool, PoolShare, Requester, Steered, SteeringTable, Window, explain_steering,
+    Chooser, Chosen, EncodedPool, PoolShare, Requester, Steered, SteeringTable, Window, drain_position,
+    explain_steering,
 };
 pub use views::ViewState;
 pub use views::{ClientView, Views};

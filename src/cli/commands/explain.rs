@@ -57,7 +57,7 @@ pub(super) fn explain(
     let computed = |loaded: &load::Federation, knows_zones, explain: &dyn Fn(&ServedView<'_>) -> Explanation| {
         let clients = Arc::new(client_map(&loaded.engine, settings, arguments.client, output));
         let mut explained = in_views(&loaded.engine, view, arguments.client, |engine| {
-            let mut explanation = explain(engine);
+            let mut explanation = explain(&engine.for_client(&clients, arguments.client));
             let views = publisher_views(settings);
             for one in settings.publish.value.to.iter().filter(|one| views.reads(engine, &one.name)) {
                 let zones = one.delegate.iter();
@@ -134,11 +134,7 @@ fn render(explained: &ExplainedName, output: Output) -> String {
         }
         lines.push(format!("  this name: {}, {}", OneLine(&record.role), OneLine(&record.holds)));
         lines.extend(record.conditions.iter().map(|condition| format!("  {}", OneLine(condition))));
-        // The first step of the traffic policy, `clients`, removes pools only if a client rule matches the client, or
-        // the client's own cluster has a policy.
-        let first_step = explained.traffic.as_ref().and_then(|traffic| traffic.steps.first());
-        let is_narrowed = first_step.is_some_and(|step| step.step == "clients" && !step.removed.is_empty());
-        lines.extend(heading(if is_narrowed { "Clusters, for other clients" } else { "Clusters" }));
+        lines.extend(heading("Clusters"));
         let table = clusters_table(record, output);
         lines.extend(table.lines().map(str::to_owned));
     }
@@ -173,7 +169,8 @@ fn render(explained: &ExplainedName, output: Output) -> String {
 
 fn clusters_table(record: &RecordExplanation, output: Output) -> String {
     let row = |one: &ClusterExplanation| {
-        let used = if one.used { output.paint(Paint::Good, "used") } else { output.paint(Paint::Faint, "-") };
+        let paint = if one.is_last_resort { Paint::Bad } else { Paint::Good };
+        let used = if one.used { output.paint(paint, "used") } else { output.paint(Paint::Faint, "-") };
         let targets = if one.targets.is_empty() { "-".to_owned() } else { one.targets.join(" ") };
         vec![one.cluster.clone(), one.locality.clone(), used, targets, one.reason.clone()]
     };

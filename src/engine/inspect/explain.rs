@@ -67,6 +67,9 @@ pub struct ClusterExplanation {
     pub locality: String,
     /// True if its addresses are in the answer at this name.
     pub used: bool,
+    /// Whether that is only for lack of a healthy pool. Absent if false.
+    #[serde(default, rename = "lastResort", skip_serializing_if = "std::ops::Not::not")]
+    pub is_last_resort: bool,
     /// Its targets with their addresses.
     pub targets: Vec<String>,
     /// Why they are or are not.
@@ -323,7 +326,7 @@ impl Inspector<'_> {
 
         let report = self.report(&key, Clusters::All).unwrap_or_default();
         let coverage = role.coverage(name);
-        let at_name = report.at(&coverage, None);
+        let at_name = report.at(&coverage, self.client);
         let outcome = |cluster: &ClusterResult| {
             let inferred = written.and_then(|_| cluster.outcome_without_status());
             inferred.unwrap_or_else(|| at_name.outcome_of(cluster))

@@ -38,6 +38,7 @@ impl Inspector<'_> {
             cluster: cluster.name().to_string(),
             locality: describe_location(&cluster.pool.location),
             used: pools.iter().any(|one| outcome_of(one).is_used()),
+            is_last_resort: pools.iter().any(|pool| outcome_of(pool).is_last_resort()),
             targets: pools.iter().filter(|one| one.is_placed()).flat_map(list_targets).collect(),
             reason,
         }

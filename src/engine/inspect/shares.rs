@@ -82,7 +82,7 @@ impl Inspector<'_> {
             by_set.push(PoolSplit { pool, set, wanted, actual, wanted_ipv6, actual_ipv6 });
         }
         Some(NameRouting {
-            levels: report.levels(self.layer.records().get(&key)?.global_of(name), self.facts),
+            levels: report.levels(self.layer.records().get(&key)?.global_of(name), self.client, self.facts),
             shares: by_set.chunk_by(|one, other| one.pool == other.pool).map(PoolSplit::of_cluster).collect(),
             shares_by_set: if by_set.iter().any(|one| one.set.is_some()) { by_set } else { Vec::new() },
         })

@@ -218,7 +218,7 @@ impl RecordUsage {
     pub(super) fn of(computed: &ComputedRecord, unserved: Vec<UnservedLocation>) -> Self {
         let traffic = &computed.traffic;
         let mut pools = Vec::with_capacity(traffic.general.pools.len());
-        let shares = traffic.general.actual_shares(&Coverage::Global, None);
+        let shares = traffic.general.actual_shares(&traffic.general.stages, &Coverage::Global, None);
         for (index, percents) in traffic_percents(&shares).into_iter().enumerate() {
             let pool = &traffic.general.pools[index];
             // Without a policy, a cluster that lacks the workload is not expected to serve it, and is omitted.

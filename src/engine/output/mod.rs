@@ -8,9 +8,9 @@ mod names;
 mod partial;
 mod routing;
 
-use std::{ops::Deref, sync::Arc};
+use std::{net::IpAddr, ops::Deref, sync::Arc};
 
-use mcdns_answer::{Snapshot, Views};
+use mcdns_answer::{Snapshot, Views, clients::ClientMap};
 use mcdns_dns::OwnerName;
 use mcdns_model::RecordId;
 use mcdns_plan::RoutedSet;
@@ -60,6 +60,12 @@ use crate::{inspect::Inspector, layer::ComputedRecord, names::NameSet, report::C
 pub struct ServedView<'a>(pub(crate) Inspector<'a>);
 
 impl<'a> ServedView<'a> {
+    /// Describes the answers for one client; see [`Inspector::for_client`].
+    #[must_use]
+    pub fn for_client(self, map: &'a ClientMap, address: Option<IpAddr>) -> Self {
+        Self(self.0.for_client(map, address))
+    }
+
     fn computed(&self, key: &RecordId) -> Option<ComputedRecord> {
         Some(self.report(key, Clusters::WithObjects)?.into_record())
     }

@@ -6,27 +6,34 @@ use mcdns_model::{geography::Country, traffic::ClientRule};
 use super::Client;
 use crate::traffic::{AudienceResult, Coverage, Evaluation};
 
+/// The position of the answers that a drain moves last.
+pub(super) const LAST_POSITION: u8 = 99;
+
 impl Evaluation {
-    /// Returns the result that applies to a client at a name. The policy of its cluster applies only at the global name.
-    pub(super) fn audience_of(&self, coverage: &Coverage, client: Option<Client<'_>>) -> &AudienceResult {
+    /// Returns the result that applies to a client at a name, in the answer with a `position` below 100 (see
+    /// [`Evaluation::rule_of`]). The policy of the client's cluster applies only at the global name.
+    pub(super) fn audience_of(&self, coverage: &Coverage, client: Option<Client<'_>>, position: u8) -> &AudienceResult {
         let cluster = client.and_then(|client| client.map.cluster_of(client.address).0);
         match cluster.and_then(|cluster| self.by_cluster.get(cluster)) {
             Some(of_cluster) if *coverage == Coverage::Global => of_cluster,
-            _ => self.rule_of(coverage, client).map_or(&self.general, |(_, of_rule)| of_rule),
+            _ => self.rule_of(coverage, client, position).map_or(&self.general, |(_, of_rule)| of_rule),
         }
     }
 
-    /// Returns the rule whose pools a client gets at a name.
+    /// Returns the rule whose pools a client gets at a name. A drain moves the answers with a low `position` out of a
+    /// rule first.
     pub(super) fn rule_of(
         &self,
         coverage: &Coverage,
         client: Option<Client<'_>>,
+        position: u8,
     ) -> Option<(&ClientRule, &AudienceResult)> {
         if self.by_rule.is_empty() || matches!(coverage, Coverage::Level { .. }) {
             return None;
         }
         let Client { map, address } = client?;
-        let index = map.rule_of(&self.general.policy.client_rules, address, |rule| !self.by_rule[rule].is_left())?;
+        let applies = |rule: usize| self.by_rule[rule].leaving_percent <= position;
+        let index = map.rule_of(&self.general.policy.client_rules, address, applies)?;
         self.client_rules().nth(index)
     }
 
@@ -63,7 +70,7 @@ impl Evaluation {
         let Some((matching, evaluation)) = matching.and_then(|index| self.client_rules().nth(index)) else {
             return format!("{address}{place} matches no rule, and gets all pools");
         };
-        let outcome = match self.rule_of(coverage, Some(client)) {
+        let outcome = match self.rule_of(coverage, Some(client), LAST_POSITION) {
             Some(_) if !evaluation.is_left() => describe_rule(matching, evaluation),
             Some((next, one)) => format!("its pools are down, drained or of weight 0, so {}", describe_rule(next, one)),
             None => "its pools are down, drained or of weight 0, so the client gets all pools".to_owned(),

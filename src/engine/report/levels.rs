@@ -1,10 +1,11 @@
 //! Which pools answer at the global name of a record, and at each of its region and availability zone names.
 
 use mcdns_dns::OwnerName;
+use mcdns_model::collections::SortedSet;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::WorkloadReport;
+use super::{Client, WorkloadReport};
 use crate::{facts::Facts, options::EmptyLevels, traffic::Coverage};
 
 /// One level of a record.
@@ -29,14 +30,21 @@ pub struct LevelRouting {
 
 impl WorkloadReport {
     /// Returns the levels of one global name: that name, then each region followed by its availability zones.
-    pub(crate) fn levels(&self, global: Option<&OwnerName>, facts: &Facts) -> Vec<LevelRouting> {
+    pub(crate) fn levels(
+        &self,
+        global: Option<&OwnerName>,
+        client: Option<Client<'_>>,
+        facts: &Facts,
+    ) -> Vec<LevelRouting> {
         let Some((global, names)) = self.record.levels().find(|(one, _)| Some(*one) == global) else {
             return Vec::new();
         };
         let evaluation = &self.record.traffic.general;
         let level = |name: OwnerName, coverage: Coverage| {
-            let answering: Vec<String> = evaluation.answering(&coverage).into_iter().map(ToString::to_string).collect();
             let has_pools = evaluation.pools.iter().any(|pool| coverage.includes(pool) && pool.is_present());
+            let pools = if has_pools { self.at(&coverage, client).pools } else { Vec::new() };
+            let used = pools.iter().filter(|answer| answer.outcome.is_used());
+            let answering = Vec::from_iter(used.map(|answer| answer.pool.name.to_string()).collect::<SortedSet<_>>());
             let (region, availability_zone, above) = match coverage {
                 Coverage::Level { region, availability_zone, above } => {
                     (Some(region.into()), availability_zone.map(Into::into), Some(above))

@@ -2,15 +2,18 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use mcdns_answer::{clients::ClientMap, explain_steering};
+use mcdns_answer::{
+    clients::{ClientMap, Position},
+    drain_position, explain_steering,
+};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName,
-    traffic::{AddressVerdict, Affinity, Family, Policy, Pool, Probe},
+    traffic::{AddressVerdict, Affinity, Family, Policy, Pool, PoolState, Probe},
 };
 
-use super::WorkloadReport;
-use crate::traffic::{AudienceResult, ClusterResult, Coverage, Evaluation, Outcome, Shares, probes_of};
+use super::{WorkloadReport, client_rules::LAST_POSITION};
+use crate::traffic::{AudienceResult, ClusterResult, Coverage, Evaluation, Outcome, Share, Shares, probes_of};
 
 /// A client whose answers are described.
 #[derive(Debug, Clone, Copy)]
@@ -28,6 +31,8 @@ pub(crate) struct NameReport<'r> {
     pub(super) audience: &'r AudienceResult,
     pub(super) coverage: &'r Coverage,
     pub(super) client: Option<Client<'r>>,
+    /// The position of the answers for which `audience` applies.
+    position: u8,
 }
 
 /// One pool at one name.
@@ -54,48 +59,42 @@ impl WorkloadReport {
     /// Returns the answers at a name. Without a client, they are those for all clients that have no rule.
     pub(crate) fn at<'r>(&'r self, coverage: &'r Coverage, client: Option<Client<'r>>) -> NameReport<'r> {
         let evaluation = &*self.record.traffic;
-        let audience = evaluation.audience_of(coverage, client);
-        let position = client.map(|client| client.map.locate(client.address));
-        let actual = audience.actual_shares(coverage, position.as_ref());
-        let wanted = audience.wanted_shares(coverage, position.as_ref());
+        let fixed = client.filter(|_| evaluation.general.policy.affinity == Affinity::ClientSubnet);
+        let position = fixed.map_or(LAST_POSITION, |client| drain_position(client.address));
+        let audience = evaluation.audience_of(coverage, client, position);
+        let mut report = NameReport { pools: Vec::new(), evaluation, audience, coverage, client, position };
+        let location = client.map(|client| client.map.locate(client.address));
+        let actual = fixed.map_or_else(|| report.drawn_shares(location.as_ref()), |client| report.fixed_shares(client));
+        let wanted = audience.wanted_shares(coverage, location.as_ref());
+        let among_all = audience.actual_shares(&audience.stages, coverage, location.as_ref());
         let answering = audience.answering_indices(coverage);
-        let mut pools = Vec::new();
-        for (index, pool) in evaluation.general.pools.iter().enumerate() {
+        for (index, (pool, shares)) in evaluation.general.pools.iter().zip(actual).enumerate() {
             let state = evaluation.outcome(index).state;
-            let Some(own) = audience.pools.iter().position(|other| other.is_same_as(pool)) else {
-                let rule = evaluation.rule_of(coverage, client).map_or("", |(rule, _)| &rule.name);
-                let outcome = Outcome::for_other_clients(state, "clients", format!("rule {rule} does not select it"));
-                let none = Shares::default();
-                pools.push(PoolAnswer { pool, is_candidate: false, outcome, shares: none, wanted: none, weight: 0 });
-                continue;
+            let own = index_of(pool, audience);
+            let is_used = shares != Shares::default();
+            let kept_out = |step, why: &str| Outcome::kept_out(state, step, why.to_owned());
+            let outcome = match (own, &location) {
+                (Some(own), _) if is_used => audience.used(own, state),
+                (None, _) if is_used => evaluation.general.used(index, state),
+                _ if !coverage.includes(pool) => Outcome::elsewhere(state),
+                (None, _) => kept_out("clients", &format!("rule {} does not select it", report.rule_name())),
+                (Some(own), _) if !answering.contains(&own) => report.removed(own, state),
+                (Some(own), Some(location)) if among_all[own] == Shares::default() => {
+                    let proximity = audience.proximity(own, &audience.own().pools[own].replaces, location);
+                    kept_out("proximity", &format!("another pool is nearer ({proximity})"))
+                }
+                _ => kept_out("weights", "the subnet of this client gets another pool"),
             };
-            let is_answering = answering.contains(&own);
-            let outcome = if !is_answering && !coverage.includes(pool) {
-                Outcome::elsewhere(state)
-            } else if !is_answering && audience.client_policy.as_ref().is_some_and(|list| !list.allows(&pool.name)) {
-                let why = "the policy of the client's cluster does not list it".to_owned();
-                Outcome::for_other_clients(state, "eligibility", why)
-            } else if !is_answering {
-                audience.removed(own, coverage)
-            } else if let Some(position) = &position
-                && actual[own] == Shares::default()
-            {
-                let proximity = audience.proximity(own, &audience.own().pools[own].replaces, position);
-                Outcome::for_other_clients(state, "proximity", format!("another pool is nearer ({proximity})"))
-            } else {
-                audience.used(own, state)
-            };
-            pools.push(PoolAnswer {
-                pool: &audience.pools[own],
-                is_candidate: is_answering || coverage.includes(pool),
+            let pool = own.map_or(pool, |own| &audience.pools[own]);
+            report.pools.push(PoolAnswer {
+                pool,
+                is_candidate: is_used || own.is_some() && coverage.includes(pool),
                 outcome,
-                shares: actual[own],
-                wanted: wanted[own],
-                weight: audience.weight(&audience.pools[own], coverage.host(), &audience.ready),
+                shares,
+                wanted: own.map(|own| wanted[own]).unwrap_or_default(),
+                weight: audience.weight(pool, coverage.host(), &audience.ready),
             });
         }
-        let mut report = NameReport { pools, evaluation, audience, coverage, client };
-        report.apply_affinity();
         report
     }
 
@@ -117,8 +116,8 @@ impl<'r> NameReport<'r> {
     /// Returns the outcome of a cluster or record set, which need not have a pool.
     pub(crate) fn outcome_of(&self, cluster: &ClusterResult) -> Outcome {
         match self.pools.iter().find(|answer| answer.pool.is_same_as(&cluster.pool)) {
-            _ if !self.coverage.includes(&cluster.pool) => Outcome::elsewhere(cluster.state()),
             Some(answer) => answer.outcome.clone(),
+            None if !self.coverage.includes(&cluster.pool) => Outcome::elsewhere(cluster.state()),
             None => Outcome::undecided(cluster.state()),
         }
     }
@@ -147,17 +146,53 @@ impl<'r> NameReport<'r> {
         })
     }
 
-    /// With `affinity`, the client's subnet always gets the same pool. The server's own code says which.
-    fn apply_affinity(&mut self) {
-        let Some(client) = self.client.filter(|_| self.policy().affinity == Affinity::ClientSubnet) else { return };
-        let Some(steered) = self.audience.steered(self.coverage, 0, false) else { return };
-        let chosen = explain_steering(&steered, client.map, Some(client.address));
-        for answer in &mut self.pools {
-            for family in Family::ALL {
-                let mut of_family = chosen.iter().filter(|share| share.record_type == family.record_type());
-                let percent = of_family.find(|share| share.pool == answer.pool.name).map_or(0.0, |share| share.percent);
-                answer.shares[family as usize].answers = percent;
+    /// Returns the shares of all pools. In each stage of a drain, the client may have another rule.
+    fn drawn_shares(&self, location: Option<&Position<'_>>) -> Vec<Shares> {
+        let general = &self.evaluation.general;
+        let mut all = vec![Shares::default(); general.pools.len()];
+        let mut position = 0;
+        for (stage, (percent, _)) in general.stages.iter().enumerate() {
+            let audience = self.evaluation.audience_of(self.coverage, self.client, position);
+            let shares = audience.actual_shares(&audience.stages[stage..=stage], self.coverage, location);
+            for (pool, sums) in general.pools.iter().zip(&mut all) {
+                let Some(own) = index_of(pool, audience) else { continue };
+                for (sum, share) in sums.iter_mut().zip(shares[own]) {
+                    sum.traffic += share.traffic;
+                    sum.answers += share.answers;
+                }
             }
+            position += percent;
         }
+        all
     }
+
+    /// Returns the shares for a client whose subnet always gets the same pool. The server's own code says which.
+    fn fixed_shares(&self, client: Client<'_>) -> Vec<Shares> {
+        let steered = self.audience.steered(self.coverage, 0, true).unwrap_or_default();
+        let chosen = explain_steering(&steered, client.map, Some(client.address));
+        let share = |pool: &Pool, family: Family| {
+            let mut of_family = chosen.iter().filter(|share| share.record_type == family.record_type());
+            let percent = of_family.find(|share| share.pool == pool.name).map_or(0.0, |share| share.percent);
+            Share { traffic: percent, answers: percent }
+        };
+        self.evaluation.general.pools.iter().map(|pool| Family::ALL.map(|family| share(pool, family))).collect()
+    }
+
+    fn rule_name(&self) -> &str {
+        self.evaluation.rule_of(self.coverage, self.client, self.position).map_or("", |(rule, _)| &rule.name)
+    }
+
+    /// Returns the outcome of the client's pool with this index, which no client gets at the name.
+    fn removed(&self, index: usize, state: PoolState) -> Outcome {
+        let pool = &self.audience.pools[index];
+        if self.audience.client_policy.as_ref().is_some_and(|policy| !policy.allows(&pool.name)) {
+            let why = "the policy of the client's cluster does not list it";
+            return Outcome::kept_out(state, "eligibility", why.to_owned());
+        }
+        self.audience.removed(index, self.coverage)
+    }
+}
+
+fn index_of(pool: &Pool, audience: &AudienceResult) -> Option<usize> {
+    audience.pools.iter().position(|other| other.is_same_as(pool))
 }

@@ -71,7 +71,7 @@ pub(crate) use self::{
     probes::MEMBER_LANE,
     record_sets::PoolOffer,
     remaining::remaining_addresses,
-    shares::{Shares, traffic_percents},
+    shares::{Share, Shares, traffic_percents},
     track::{RecordHealthState, RecordTraffic, TrackedHealth},
 };
 pub use self::{

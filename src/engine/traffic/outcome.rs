@@ -26,12 +26,14 @@ enum Effect {
     UsedByHealthCheck,
     /// It is in the answer although it is down, because no pool is in a better state.
     LastResort,
+    /// It is in the answer although it fails its health check, because no pool passes.
+    FailedOpen,
     /// Its state keeps it out.
     Excluded,
     /// A policy or a drain keeps it out.
     Removed(Removal),
-    /// It answers other clients. The step that keeps it from this one says why.
-    OtherClients { step: &'static str, why: String },
+    /// A step keeps it out for a reason that the decision does not have, such as the location of the client.
+    KeptOut { step: &'static str, why: String },
     /// The name is that of another region or availability zone.
     OtherLevel,
 }
@@ -66,9 +68,9 @@ impl Outcome {
         Self { state, effect }
     }
 
-    /// The outcome of a pool that a step keeps from one client.
-    pub(crate) fn for_other_clients(state: PoolState, step: &'static str, why: String) -> Self {
-        Self { state, effect: Effect::OtherClients { step, why } }
+    /// The outcome of a pool that a step keeps out for this reason.
+    pub(crate) fn kept_out(state: PoolState, step: &'static str, why: String) -> Self {
+        Self { state, effect: Effect::KeptOut { step, why } }
     }
 
     /// The outcome of a pool that is not located at a name.
@@ -83,7 +85,12 @@ impl Outcome {
 
     /// Whether the pool is in the answer.
     pub(crate) fn is_used(&self) -> bool {
-        matches!(self.effect, Effect::Used | Effect::UsedByHealthCheck | Effect::LastResort)
+        matches!(self.effect, Effect::Used | Effect::UsedByHealthCheck) || self.is_last_resort()
+    }
+
+    /// Whether the pool is in the answer only for lack of a healthy one.
+    pub(crate) fn is_last_resort(&self) -> bool {
+        matches!(self.effect, Effect::LastResort | Effect::FailedOpen)
     }
 
     /// Returns the step of traffic management that keeps the pool out, with the reason.
@@ -91,7 +98,7 @@ impl Outcome {
         let removal = match &self.effect {
             Effect::Removed(removal) => removal,
             Effect::Excluded => return Some(("eligibility", self.state.wording(terms).alone())),
-            Effect::OtherClients { step, why } => return Some((step, why.clone())),
+            Effect::KeptOut { step, why } => return Some((step, why.clone())),
             _ => return None,
         };
         let step = match removal {
@@ -125,8 +132,9 @@ impl Outcome {
             Effect::Used | Effect::Excluded => return String::new(),
             Effect::UsedByHealthCheck => return ", but it passes its health check".to_owned(),
             Effect::LastResort => return ", but no cluster is in a better state".to_owned(),
+            Effect::FailedOpen => "it fails its health check, which is ignored because no pool passes".to_owned(),
             Effect::OtherLevel => "it is not at this level".to_owned(),
-            Effect::OtherClients { why, .. } => why.clone(),
+            Effect::KeptOut { why, .. } => why.clone(),
             Effect::Removed(removal) => removal.describe(self.state, terms),
         };
         if self.state.is_working() { format!(", but {clause}") } else { format!("; {clause}") }
@@ -203,7 +211,11 @@ impl ClusterResult {
 impl AudienceResult {
     /// Returns the outcome of a pool that is in the answers. `state` is its state in the zone's content.
     pub(crate) fn used(&self, index: usize, state: PoolState) -> Outcome {
-        Outcome::used(state, &self.own().pools[index])
+        let decided = &self.own().pools[index];
+        if !decided.is_healthy() && has_failing_address(&self.health, &self.pools[index]) {
+            return Outcome { state, effect: Effect::FailedOpen };
+        }
+        Outcome::used(state, decided)
     }
 
     /// Returns the outcome of a pool that is located at a name, but in none of its answers.

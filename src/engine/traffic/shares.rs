@@ -6,7 +6,7 @@
 use mcdns_answer::clients::{HashedLocation, Position, Proximity};
 use mcdns_model::{
     collections::SortedMap,
-    traffic::{Family, Pool},
+    traffic::{Decision, Family, Pool},
 };
 
 use super::{
@@ -46,10 +46,15 @@ struct ShareCandidate<'a> {
 }
 
 impl AudienceResult {
-    /// Returns the shares of each pool in this server's answers.
-    pub(crate) fn actual_shares(&self, coverage: &Coverage, client: Option<&Position<'_>>) -> Vec<Shares> {
+    /// Returns the shares of each pool in some of the [stages](AudienceResult::stages) of this server's answers.
+    pub(crate) fn actual_shares(
+        &self,
+        stages: &[(u8, Decision)],
+        coverage: &Coverage,
+        client: Option<&Position<'_>>,
+    ) -> Vec<Shares> {
         let mut shares = vec![Shares::default(); self.pools.len()];
-        for (percent, decision) in &self.stages {
+        for (percent, decision) in stages {
             let families = decision.families.iter().map(|family| {
                 let remaining = self.family_at(decision, family, coverage).into_iter();
                 let candidates = remaining.map(|PoolAtName { index, weight, decided }| ShareCandidate {

@@ -11,7 +11,7 @@ use mcdns_model::{
 
 use super::{
     choose::{keep_nearest, pick},
-    draw::subnet_hash,
+    draw::{below, subnet_hash},
     encoded::EncodedName,
 };
 use crate::clients::{ClientMap, Proximity};
@@ -30,6 +30,11 @@ pub struct PoolShare {
     pub proximity: Option<Proximity>,
     /// Whether proximity removes it.
     pub is_too_far: bool,
+}
+
+/// Returns the number below 100 by which a client with affinity always gets the same stage of a drain.
+pub fn drain_position(client: IpAddr) -> u8 {
+    u8::try_from(below(subnet_hash(client).0, 100)).unwrap_or_default()
 }
 
 /// Returns the shares for a client, sorted by type and pool. Without a client, all pools count as equally near, and

@@ -21,6 +21,6 @@ mod table;
 
 pub use choose::{Chooser, Chosen, Requester, Window};
 pub use encoded::EncodedPool;
-pub use explain::{PoolShare, explain_steering};
+pub use explain::{PoolShare, drain_position, explain_steering};
 pub use lookup::Steered;
 pub use table::SteeringTable;
