@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::WorkloadState;
+use mcdns_engine::{NameState, WorkloadState};
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId, Timestamp,
     check::Severity,
@@ -109,8 +109,15 @@ pub fn state_label(state: WorkloadState) -> &'static str {
     }
 }
 
-/// The label of a name that is down only for the clients of some locations.
-pub const PARTLY_DOWN: &str = "Partly down";
+/// The label of a name's state. It is more precise than that of its workload after a failover, and if only the clients of
+/// some locations are not served.
+pub fn name_label(state: WorkloadState, detail: Option<NameState>, unserved_locations: &[String]) -> &'static str {
+    match (state, detail) {
+        _ if !unserved_locations.is_empty() => "Partly down",
+        (WorkloadState::Reduced, Some(NameState::FailedOver)) => "Failed over",
+        _ => state_label(state),
+    }
+}
 
 impl WorkloadCounts {
     pub(crate) fn of(health: &Health, namespace: Option<&str>) -> Self {

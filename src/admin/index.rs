@@ -311,7 +311,7 @@ impl ViewIndex {
 
 impl Totals {
     fn add(&mut self, record: &RecordSummary) {
-        *self.states.entry(record.usage.state).or_default() += record.names.len();
+        *self.states.entry(record.usage.state()).or_default() += record.names.len();
         for pool in &record.usage.pools {
             let total = self.pools.entry(pool.id.cluster.clone()).or_default();
             total.parts += u64::from(pool.parts);
@@ -321,7 +321,7 @@ impl Totals {
     }
 
     fn remove(&mut self, record: &RecordSummary) {
-        *self.states.entry(record.usage.state).or_default() -= record.names.len();
+        *self.states.entry(record.usage.state()).or_default() -= record.names.len();
         for pool in &record.usage.pools {
             let Some(total) = self.pools.get_mut(&pool.id.cluster) else { continue };
             total.parts -= u64::from(pool.parts);

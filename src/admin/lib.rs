@@ -86,7 +86,7 @@ pub use error::ApiError;
 pub use estimate::describe_estimates;
 pub use families::{Buckets, Families, Family};
 pub use findings::ReportedFinding;
-pub use impact::{PARTLY_DOWN, state_label};
+pub use impact::{name_label, state_label};
 pub use metrics::Metrics;
 pub use paging::Page;
 pub use pools::ClusterSummary;

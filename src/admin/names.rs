@@ -202,7 +202,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         |record: &IndexedRecord| unhealthy.get(&record.key.without_host()).copied().unwrap_or(WorkloadState::Healthy);
     let is_selected = |record: &IndexedRecord| {
         let usage = &record.summary.usage;
-        query.state.is_none_or(|state| usage.state == state)
+        query.state.is_none_or(|state| usage.state() == state)
             && query.workload.is_none_or(|state| workload_state(record) == state)
             && in_state.as_ref().is_none_or(|records| records.contains(&record.key))
             && query.namespace.as_deref().is_none_or(|namespace| *record.key.name.namespace == *namespace)
@@ -228,7 +228,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         found.extend(candidates.filter(matches).map(|(name, record)| (name, record, view.name())));
     }
     // A name that several views have is listed with the view in which it is worst.
-    found.stable_sort_by_key(|(name, record, _)| (*name, record.map(|record| record.summary.usage.state)));
+    found.stable_sort_by_key(|(name, record, _)| (*name, record.map(|record| record.summary.usage.state())));
     found.dedup_by_key(|(name, ..)| *name);
     let records = found.iter().filter_map(|(_, record, _)| *record);
     let workloads = records.map(|record| record.key.without_host()).collect::<HashSet<_>>().len();
@@ -242,7 +242,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
         NameSummary {
             name: name.clone(),
             record: record.map(|record| record.title.clone()),
-            state: record.map(|record| record.summary.usage.state),
+            state: record.map(|record| record.summary.usage.state()),
             workload: record.map(workload_state),
             health: record.map(|record| health_in_view(admin, &record.key, view.map(|_| &record.summary.usage))),
             policy: record.and_then(|record| record.summary.policy.as_ref()).map(ToString::to_string),
@@ -272,11 +272,12 @@ pub(crate) fn global_pools(pools: &[PoolUsage]) -> Vec<PoolSummary> {
 /// Returns the state of a record. With views, `in_view` is its usage in one of them, which may be better than the worst.
 pub(crate) fn health_in_view(admin: &Admin, record: &RecordId, in_view: Option<&RecordUsage>) -> WorkloadState {
     let worst = admin.monitor().health.records.get(record).map_or(WorkloadState::Unknown, |tracked| tracked.state);
-    match in_view.filter(|usage| usage.unserved_locations().is_empty()).map(|usage| usage.state) {
-        Some(NameState::Healthy) => WorkloadState::Healthy,
-        Some(NameState::FailedOver | NameState::Degraded) => WorkloadState::Reduced,
-        _ => worst,
-    }
+    let in_view = in_view.filter(|usage| usage.unserved_locations().is_empty());
+    // Only the monitor can tell a record that is down from one that is unknown.
+    in_view
+        .map(|usage| WorkloadState::from(usage.state()))
+        .filter(|state| *state != WorkloadState::Down)
+        .unwrap_or(worst)
 }
 
 impl NamesQuery {

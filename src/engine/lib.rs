@@ -51,10 +51,10 @@ pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, SharedHolds};
 pub use inspect::{
     AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector, NameRouting,
     PinOutlook, PolicyReport, PoolExplanation, PoolSplit, RecordExplanation, RecordStatus, RecordSummary,
-    TrafficCounts, TrafficExplanation, UpdateTarget, WorkloadState, WrittenConditions,
+    TrafficCounts, TrafficExplanation, UpdateTarget, WrittenConditions,
 };
 pub use inspect::{RecordHealth, ServedWorkloads, UnaddressedServer};
-pub use layer::{HolderRole, NameState, PoolRole, PoolUsage, RecordUsage};
+pub use layer::{HolderRole, NameState, PoolRank, PoolRole, PoolUsage, RecordUsage, WorkloadState};
 pub use names::NameSet;
 pub use options::{
     DynamicRecords, EmptyLevels, FAILOVER_TTL, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,

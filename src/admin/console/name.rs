@@ -67,7 +67,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     let live = html! {
         @if let Some(state) = state {
             p.summary #state {
-                (widgets::name_state(state, usage.map(|usage| usage.state), &unserved))
+                (widgets::name_state(state, usage.map(RecordUsage::state), &unserved))
                 @if !unserved.is_empty() { " for the clients in " (abridged(&unserved, SHOWN, ", ")) }
                 @if let Some(view) = &detail.view { " in view " (view) }
                 @if let Some(record) = &tracked && record.state == state && state != WorkloadState::Healthy {

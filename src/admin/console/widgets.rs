@@ -12,7 +12,7 @@ use mcdns_model::{
 use super::{Query, link};
 use crate::{
     ApiError, Page,
-    impact::{PARTLY_DOWN, state_label},
+    impact::{name_label, state_label},
     overview::ClusterStatus,
 };
 
@@ -87,11 +87,7 @@ pub(super) fn group_label(state: WorkloadState) -> &'static str {
 /// The state of one name. It is more exact than that of a workload: the name may be down only for the clients of some
 /// locations, or all its traffic may have moved to a standby tier.
 pub(super) fn name_state(state: WorkloadState, detail: Option<NameState>, unserved_locations: &[String]) -> Markup {
-    match (state, detail) {
-        _ if !unserved_locations.is_empty() => Tone::Bad.badge(PARTLY_DOWN),
-        (WorkloadState::Reduced, Some(NameState::FailedOver)) => Tone::Warn.badge("Failed over"),
-        _ => Tone::of_workload(state).badge(state_label(state)),
-    }
+    Tone::of_workload(state).badge(name_label(state, detail, unserved_locations))
 }
 
 /// Formats a state as the value of the query parameter `workload`.

@@ -246,10 +246,10 @@ impl TrackedRecord {
         let left = self
             .failing_pools()
             .filter(|(pool, fault)| !pool.health.is_served() && *fault != PoolState::PrivateAddresses);
-        let active = RecordUsage::active_tier(self.pools.iter().map(|pool| &pool.health));
+        let active = RecordUsage::active_rank(self.pools.iter().map(|pool| &pool.health));
         // A standby leaves only the names of its region and availability zones, when its fault begins.
         left.map(
-            |(pool, _)| if active.is_none_or(|active| pool.health.tier <= active) { pool.moved_at } else { pool.since },
+            |(pool, _)| if active.is_none_or(|active| pool.health.rank <= active) { pool.moved_at } else { pool.since },
         )
         .max()
     }

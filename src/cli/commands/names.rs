@@ -3,10 +3,9 @@
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::{
-    PARTLY_DOWN,
+    name_label,
     names::{NameSummary, PoolSummary},
     overview::Overview,
-    state_label,
 };
 use mcdns_engine::WorkloadState;
 use mcdns_model::check::OneLine;
@@ -77,7 +76,7 @@ fn row(name: &NameSummary, output: Output) -> Vec<String> {
             WorkloadState::Down => Paint::Bad,
             _ => Paint::Odd,
         };
-        output.paint(paint, if name.unserved_locations.is_empty() { state_label(state) } else { PARTLY_DOWN })
+        output.paint(paint, name_label(state, name.state, &name.unserved_locations))
     });
     let describe = |pool: &PoolSummary| format!("{} {}", pool.label(), pool.describe(|share| format!("{share:.0}%")));
     let pools: Vec<String> = name.detailed_pools().iter().map(describe).collect();

@@ -15,8 +15,9 @@ use utoipa::ToSchema;
 
 use super::{Inspector, failback::describe_pin};
 use crate::{
+    layer::Health,
     report::{CheckedAddress, Clusters, NameReport, PoolAnswer, StepExplanation, StepInputs, WorkloadReport},
-    traffic::{RecordHealthState, Traffic},
+    traffic::Traffic,
 };
 
 /// How a TrafficPolicy and drains shape the answers at a name.
@@ -81,9 +82,9 @@ pub struct TrafficCounts {
     pub policies: u64,
     /// No address fails.
     pub healthy: u64,
-    /// Some addresses fail, or have no ready endpoint.
+    /// Some addresses fail, or there is no address with a ready endpoint in a ready cluster.
     pub targets_failing: u64,
-    /// A tier other than the first is active.
+    /// A standby has the traffic.
     pub failed_over: u64,
     /// No address passes, or none of a client rule with `whenDown: Stay`.
     pub failed_open: u64,
@@ -107,12 +108,14 @@ impl Inspector<'_> {
     pub fn traffic_counts(&self) -> TrafficCounts {
         let mut counts =
             TrafficCounts { policies: self.traffic.policy_names().count() as u64, ..TrafficCounts::default() };
-        for tracked in self.layer.tracked().values() {
-            let count = match tracked.state() {
-                RecordHealthState::FailedOpen | RecordHealthState::RuleDown => &mut counts.failed_open,
-                RecordHealthState::FailedOver => &mut counts.failed_over,
-                RecordHealthState::TargetsFailing | RecordHealthState::NoReadyEndpoints => &mut counts.targets_failing,
-                RecordHealthState::Healthy => &mut counts.healthy,
+        for key in self.layer.tracked().keys() {
+            let count = match self.health(key) {
+                Health::FailedOpen | Health::RuleDown { .. } => &mut counts.failed_open,
+                Health::FailedOver => &mut counts.failed_over,
+                Health::NoAddresses | Health::NoReadyEndpoints | Health::AllUnready | Health::TargetsFailing => {
+                    &mut counts.targets_failing
+                }
+                Health::PoolDown | Health::Healthy => &mut counts.healthy,
             };
             *count += 1;
         }
@@ -171,6 +174,7 @@ fn explain_pools(pools: &[&PoolAnswer<'_>], report: &NameReport<'_>, traffic: &T
             shares.insert(family.record_type().to_string(), percent.min(100.0));
         }
     }
+    let has_weight = policy.weights.is_some() && !pools[0].pool.has_role();
     let mut addresses = Vec::new();
     for PoolAnswer { pool, .. } in pools {
         addresses.extend(pool.addresses().into_iter().map(|address| explain_address(pool, address, report, traffic)));
@@ -179,7 +183,7 @@ fn explain_pools(pools: &[&PoolAnswer<'_>], report: &NameReport<'_>, traffic: &T
         name: pools[0].pool.name.clone(),
         set: None,
         tier: (!policy.failover.tiers.is_empty()).then_some(pools[0].pool.tier + 1),
-        weight: policy.weights.as_ref().map(|_| pools.iter().map(|answer| answer.weight).sum()),
+        weight: has_weight.then(|| pools.iter().map(|answer| answer.weight).sum()),
         shares,
         addresses,
     }

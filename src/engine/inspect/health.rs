@@ -13,7 +13,7 @@ use mcdns_model::{
 use super::{Inspector, findings::origin_of};
 use crate::{
     facts::ClusterState,
-    layer::{NameState, PoolUsage, RecordState},
+    layer::{NameState, PoolRank, PoolUsage, RecordState},
     store::Lookup,
 };
 
@@ -89,7 +89,7 @@ impl Inspector<'_> {
                 lost_cluster(pools.iter().copied()).is_some()
                     || state.findings.iter().any(|one| one.reason == CheckFailing),
             ),
-            AllClustersUnready => (AllClustersUnready, state.usage.state <= NameState::AllUnready),
+            AllClustersUnready => (AllClustersUnready, state.usage.state() <= NameState::AllUnready),
             other => (other, true),
         };
         if is_error {
@@ -130,8 +130,8 @@ impl Inspector<'_> {
     pub(super) fn redundancy_finding(&self, key: &RecordId, state: &RecordState) -> Option<Finding> {
         let policy = self.policy_of(key);
         if state.claimant.is_challenge
-            || state.usage.state < NameState::FailedOver
-            || state.usage.state == NameState::Healthy && policy.is_none()
+            || state.usage.state() < NameState::FailedOver
+            || state.usage.state() == NameState::Healthy && policy.is_none()
             || state.findings.iter().any(|one| matches!(one.reason, Reason::HopDown | Reason::AllClustersUnready))
         {
             return None;
@@ -147,11 +147,11 @@ impl Inspector<'_> {
             }
         }
         let used = pools.iter().filter(|pool| pool.is_served());
-        let active = used.clone().map(|pool| pool.tier).max()?;
+        let active = used.clone().map(|pool| pool.rank).max()?;
         let faulty = pools.iter().filter(|pool| pool.fault.is_some());
-        let preferred: Vec<_> = faulty.clone().filter(|pool| pool.tier < active).collect();
-        let standbys: Vec<_> = pools.iter().filter(|pool| pool.tier > active).collect();
-        let (reason, what, mut causes) = if state.usage.state == NameState::FailedOver && !preferred.is_empty() {
+        let preferred: Vec<_> = faulty.clone().filter(|pool| pool.rank < active).collect();
+        let standbys: Vec<_> = pools.iter().filter(|pool| pool.rank > active).collect();
+        let (reason, what, mut causes) = if state.usage.state() == NameState::FailedOver && !preferred.is_empty() {
             (
                 Reason::FailedOver,
                 format!("failed over to {}: ", abridged_list(used.map(|pool| pool.id.to_string()), ", ")),
@@ -206,9 +206,9 @@ impl Inspector<'_> {
             }
             let pool_state = evaluator.state_without_pool(key, name, cluster.phase)?;
             let fault = pool_state.is_fault().then_some(pool_state);
-            let tier = tier.try_into().unwrap_or(u8::MAX);
+            let rank = PoolRank { tier: tier.try_into().unwrap_or(u8::MAX), is_weightless: false };
             let has_drain = self.has_drain(key, name);
-            Some(PoolUsage { tier, is_cordoned: cluster.cordoned, has_drain, ..PoolUsage::unused(name.clone(), fault) })
+            Some(PoolUsage { rank, is_cordoned: cluster.cordoned, has_drain, ..PoolUsage::unused(name.clone(), fault) })
         });
         missing.collect()
     }

@@ -52,7 +52,7 @@ pub use self::{
     failback::{CurrentPin, PinOutlook},
     name_servers::UnaddressedServer,
     policies::PolicyReport,
-    record_health::{RecordHealth, ServedWorkloads, WorkloadState},
+    record_health::{RecordHealth, ServedWorkloads},
     records::RecordSummary,
     shares::{NameRouting, PoolSplit},
     status::{ClusterEntry, RecordStatus},

@@ -15,9 +15,9 @@ use mcdns_model::{
 use super::{Inspector, failback::PinOutlook};
 use crate::{
     condition::{RecordCondition, condition, summarize},
-    layer::WantedContent,
+    layer::{Health, WantedContent},
     options::FAILOVER_TTL,
-    traffic::{RecordHealthState, TrackedHealth},
+    traffic::TrackedHealth,
 };
 
 /// The `reason` of the Conflict condition when it is true.
@@ -90,29 +90,33 @@ impl Inspector<'_> {
         let mut all: Vec<_> = tracked.iter().map(|(key, one)| (self, *key, *one)).collect();
         for inspector in &inspectors {
             let own = inspector.governed_by(name).into_iter();
-            let worse = own.filter(|(key, one)| tracked.get(key).is_none_or(|union| one.state() < union.state()));
+            let worse = own.filter(|(key, _)| !tracked.contains_key(key) || inspector.health(key) < self.health(key));
             all.extend(worse.map(|(key, one)| (inspector, key, one)));
         }
+        let unknown = self.facts.describe_unknown();
         let health = all.into_iter().filter_map(|(inspector, key, tracked)| {
-            let state = tracked.state();
+            let state = inspector.health(key);
             let health = &tracked.health;
             let (reason, message) = match state {
-                RecordHealthState::NoReadyEndpoints => ("NoReadyEndpoints", "no endpoint is ready".to_owned()),
-                RecordHealthState::FailedOpen => {
+                Health::NoAddresses if key.workload().is_some() && unknown.is_some() => return None,
+                Health::NoAddresses => ("NoAddresses", "no pool can answer".to_owned()),
+                Health::AllUnready => ("AllUnready", "every cluster with targets is unready".to_owned()),
+                Health::NoReadyEndpoints => ("NoReadyEndpoints", "no endpoint is ready".to_owned()),
+                Health::FailedOpen => {
                     let address = Family::address_noun(tracked.failed_family);
                     let scope = if tracked.is_pinned { " that the pin allows" } else { "" };
                     ("FailedOpen", format!("no {address}{scope} passes, so the check is ignored"))
                 }
-                RecordHealthState::RuleDown => ("RuleDown", "a client rule has no healthy pool".to_owned()),
-                RecordHealthState::FailedOver => {
+                Health::RuleDown { .. } => ("RuleDown", "a client rule has no healthy pool".to_owned()),
+                Health::FailedOver => {
                     let pools: Vec<&str> = health.active_pools.iter().map(|pool| &**pool).collect();
                     ("FailedOver", format!("traffic goes to {}", pools.join(", ")))
                 }
-                RecordHealthState::TargetsFailing => (
+                Health::TargetsFailing => (
                     "TargetsFailing",
                     format!("{} of {} addresses fail", tracked.failing_addresses(), health.addresses.len()),
                 ),
-                RecordHealthState::Healthy => return None,
+                Health::PoolDown | Health::Healthy => return None,
             };
             Some((state, reason, inspector.with_view_name(format!("{key}: {message}"))))
         });
@@ -126,7 +130,7 @@ impl Inspector<'_> {
                 (Some((_, reason, _)), _) => condition("Healthy", false, reason, messages.join("; ")),
                 (None, true) => condition("Healthy", false, "NoRecords", "it governs no record".to_owned()),
                 (None, false)
-                    if let Some(why) = self.facts.describe_unknown()
+                    if let Some(why) = unknown
                         && tracked
                             .iter()
                             .any(|(key, one)| key.workload().is_some() && one.health.active_pools.is_empty()) =>

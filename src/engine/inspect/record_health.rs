@@ -5,25 +5,9 @@ use std::cmp::Reverse;
 use foldhash::fast::RandomState;
 use hashbrown::HashMap;
 use mcdns_model::{ClusterName, RecordId, collections::SortedMap, traffic::PoolState};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::Inspector;
-use crate::layer::{NameState, PoolUsage, RecordState, RecordUsage};
-
-/// How well a workload is served. The worst state sorts first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum WorkloadState {
-    /// No healthy pool serves it.
-    Down,
-    /// It has failed over, or is served by fewer pools or addresses than it has.
-    Reduced,
-    /// Its clusters are not read yet, or it waits for its first address or health check.
-    Unknown,
-    /// Nothing is down.
-    Healthy,
-}
+use crate::layer::{Health, NameState, PoolUsage, RecordState, RecordUsage, WorkloadState};
 
 /// The state of a record and its pools.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,6 +79,11 @@ impl<'a> Inspector<'a> {
         counts
     }
 
+    /// Returns the health of a record in the described view.
+    pub(super) fn health(&self, key: &RecordId) -> Health {
+        self.layer.records().get(key).map_or(Health::Healthy, |state| state.usage.health)
+    }
+
     fn has_name(&self, state: &RecordState) -> bool {
         state.claims.iter().any(|claim| self.is_name_of(&claim.name, state))
     }
@@ -105,40 +94,37 @@ impl<'a> Inspector<'a> {
             return None;
         }
         let mut pools = state.usage.pools_by_set().to_vec();
-        let is_failed_over = state.usage.state == NameState::FailedOver;
+        let is_failed_over = state.usage.state() == NameState::FailedOver;
         if is_failed_over && let Some(policy) = self.policy_of(key) {
             pools.extend(self.missing_pools(key, state, policy));
         }
-        let active_tier = RecordUsage::active_tier(&pools);
-        pools.retain(|pool| !pool.is_absent() || is_failed_over && Some(pool.tier) < active_tier);
+        let active_rank = RecordUsage::active_rank(&pools);
+        pools.retain(|pool| !pool.is_absent() || is_failed_over && Some(pool.rank) < active_rank);
         let unserved_locations = state.usage.unserved_locations();
-        let state = if unserved_locations.is_empty() {
-            self.workload_state(key, state.usage.state, &pools)
-        } else {
-            WorkloadState::Down
+        let state = match state.usage.state() {
+            _ if !unserved_locations.is_empty() => WorkloadState::Down,
+            state if self.is_undecided(key, state, &pools) => WorkloadState::Unknown,
+            // Another site has failed over, so its clients do not come here.
+            NameState::Healthy if self.has_disputed_pin(key) => WorkloadState::Reduced,
+            state => state.into(),
         };
         Some(RecordHealth { state, pools, unserved_locations })
     }
 
-    fn workload_state(&self, key: &RecordId, state: NameState, pools: &[PoolUsage]) -> WorkloadState {
-        let has = |fault| pools.iter().any(|pool| pool.problem() == Some(fault));
-        let has_outage = pools.iter().any(|pool| pool.problem().is_some_and(PoolState::is_cluster_outage));
-        let awaits_first_address = || has(PoolState::AddressPending) && !self.layers.target_history().has_any(key);
+    /// Whether a record is down only because something has not been read or probed yet.
+    fn is_undecided(&self, key: &RecordId, state: NameState, pools: &[PoolUsage]) -> bool {
+        let mut problems = pools.iter().filter_map(PoolUsage::problem);
         match state {
-            NameState::NoAddresses
-                if self.facts.may_lack_targets(key) || self.awaits_resolver(key) || awaits_first_address() =>
-            {
-                WorkloadState::Unknown
+            NameState::NoAddresses => {
+                let awaits_first_address = problems.any(|problem| problem == PoolState::AddressPending)
+                    && !self.layers.target_history().has_any(key);
+                awaits_first_address || self.facts.may_lack_targets(key) || self.awaits_resolver(key)
             }
             // Before their first result, health checks neither pass nor fail.
-            NameState::FailedOpen if !has(PoolState::HealthCheckFailing) && !has_outage => WorkloadState::Unknown,
-            NameState::NoAddresses | NameState::NoReadyEndpoints | NameState::FailedOpen | NameState::AllUnready => {
-                WorkloadState::Down
+            NameState::FailedOpen => {
+                !problems.any(|problem| problem == PoolState::HealthCheckFailing || problem.is_cluster_outage())
             }
-            NameState::FailedOver | NameState::Degraded => WorkloadState::Reduced,
-            // Another site has failed over, so its clients do not come here.
-            NameState::Healthy if self.has_disputed_pin(key) => WorkloadState::Reduced,
-            NameState::Healthy => WorkloadState::Healthy,
+            _ => false,
         }
     }
 }

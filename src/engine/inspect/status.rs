@@ -144,8 +144,8 @@ impl Inspector<'_> {
         let (key, state) = self.layer.records().get_key_value(&workload.record_id()?)?;
         self.redundancy_finding(key, state).map(|one| one.message).or_else(|| {
             let mut pools = state.usage.pools_by_set().iter();
-            let pool =
-                pools.find(|pool| pool.is_down && !pool.can_answer || pool.fault == Some(PoolState::AwaitsFailback))?;
+            let pool = pools
+                .find(|pool| pool.has_failed() && !pool.can_answer || pool.fault == Some(PoolState::AwaitsFailback))?;
             Some(pool.fault?.brief().about(&pool.id.to_string()))
         })
     }

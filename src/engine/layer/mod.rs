@@ -43,6 +43,7 @@ mod events;
 mod findings;
 mod foreign;
 mod former_holders;
+mod health;
 mod holders;
 mod hops;
 mod host_users;
@@ -88,6 +89,7 @@ pub(crate) use self::{
     denied::DenyingEdits,
     events::BatchEvents,
     findings::{no_names, why_no_targets},
+    health::Health,
     known_targets::RecordTargets,
     named_target::{DifferingTargets, NamedTarget, NoCname},
     presence::Presence,
@@ -104,8 +106,9 @@ use self::{
     zones::Zones,
 };
 pub use self::{
+    health::{NameState, WorkloadState},
     holders::HolderRole,
-    usage::{NameState, PoolRole, PoolUsage, RecordUsage},
+    usage::{PoolRank, PoolRole, PoolUsage, RecordUsage},
 };
 use crate::{
     facts::{Facts, UnknownSummary},

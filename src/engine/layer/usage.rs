@@ -1,41 +1,25 @@
 //! The summary of a workload's report: its health, and the state and share of each pool. It is the only part of the
 //! report that is cached, because overviews and findings read it for all workloads.
 
+use std::net::IpAddr;
+
 use mcdns_model::{
     ClusterName,
     health::ClusterPhase,
-    traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState},
+    traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState, Weights},
 };
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
-use super::{compute::ComputedRecord, locations::UnservedLocation};
+use super::{
+    compute::ComputedRecord,
+    health::{Health, NameState},
+    locations::UnservedLocation,
+};
 use crate::traffic::{Coverage, Evaluation, traffic_percents};
-
-/// The health of the names of a record, the worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-pub enum NameState {
-    /// No pool is in use.
-    NoAddresses,
-    /// No endpoint is ready, and the addresses of the load balancers are served.
-    NoReadyEndpoints,
-    /// No address passes its health check, so the check is ignored.
-    FailedOpen,
-    /// Every cluster with targets is unready, so the last known targets are served.
-    AllUnready,
-    /// A tier other than the first is active.
-    FailedOver,
-    /// A pool or an address is down, and others answer.
-    Degraded,
-    /// Nothing is down.
-    Healthy,
-}
 
 /// The state and the shares of a record at its global name or hosts. It is computed with the record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordUsage {
-    /// The worst state that applies.
-    pub state: NameState,
+    pub(crate) health: Health,
     /// Its clusters and external targets, in use or not.
     pub pools: Box<[PoolUsage]>,
     /// `None` for most records.
@@ -60,7 +44,7 @@ pub struct PoolUsage {
     pub parts: u32,
     /// Its share of the IPv6 traffic, if the record divides that differently.
     pub ipv6_parts: Option<u32>,
-    /// Whether the cluster, its endpoints or one of its addresses is down.
+    /// Whether the cluster, its endpoints or one of its addresses is down. False once a person has taken it out.
     pub is_down: bool,
     /// Whether only the cluster is down, and the pool passes a check.
     pub passes_check: bool,
@@ -72,8 +56,19 @@ pub struct PoolUsage {
     pub has_drain: bool,
     /// Whether it is in use, or would be if the others failed.
     pub can_answer: bool,
-    /// The index of its failover tier.
+    /// Its place in the order of failover.
+    pub rank: PoolRank,
+    /// One of its addresses that fails the policy's health check.
+    pub(crate) failing_address: Option<Box<IpAddr>>,
+}
+
+/// The lowest rank that has a healthy pool gets the traffic.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PoolRank {
+    /// The index of the failover tier.
     pub tier: u8,
+    /// Whether the pool is a standby within its tier, by the weight 0 or the role `SECONDARY`.
+    pub is_weightless: bool,
 }
 
 /// What a pool does for a record.
@@ -102,7 +97,8 @@ impl PoolUsage {
             is_cordoned: false,
             has_drain: false,
             can_answer: false,
-            tier: 0,
+            rank: PoolRank::default(),
+            failing_address: None,
         }
     }
 
@@ -131,6 +127,11 @@ impl PoolUsage {
         }
     }
 
+    /// Whether it is down, even if a person has taken it out.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.is_down || self.is_taken_out() && self.fault.is_some_and(is_down)
+    }
+
     /// Whether a cordon or a drain applies to it.
     pub(crate) fn is_taken_out(&self) -> bool {
         self.is_cordoned || self.has_drain
@@ -146,8 +147,8 @@ impl PoolUsage {
             passes_check: pools.iter().all(|pool| pool.passes_check),
             fault: pools.iter().filter_map(|pool| pool.fault).min(),
             can_answer: pools.iter().any(|pool| pool.can_answer),
-            tier: pools.iter().map(|pool| pool.tier).min().unwrap_or_default(),
-            ..pools[0]
+            rank: pools.iter().map(|pool| pool.rank).min().unwrap_or_default(),
+            ..pools[0].clone()
         }
     }
 
@@ -165,14 +166,18 @@ impl PoolUsage {
         let decided = &traffic.general.own().pools[index];
         let state = traffic.outcome(index).state;
         let is_passive = traffic.is_passive(pool);
+        let failing_address =
+            pool.each_address().find(|address| traffic.health.verdict(*address) == AddressVerdict::Failing);
+        let has_fixed_weight = traffic.general.policy.weights != Some(Weights::ReadyEndpoints);
+        let is_weightless = has_fixed_weight && pool.weight == 0 && pool.is_present();
         let is_down = match pool.backends {
             _ if is_passive => false,
-            Backends::Enough => is_down(state) || traffic.has_failing_address(pool),
+            Backends::Enough => is_down(state) || failing_address.is_some(),
             // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
             Backends::Blocked => !traffic.kept_pools().any(|kept| kept.is_same_as(pool)),
             _ => true,
         };
-        Self {
+        let mut usage = Self {
             id: pool.id(),
             parts: parts(percent),
             ipv6_parts: ipv6_percent.map(parts),
@@ -182,8 +187,11 @@ impl PoolUsage {
             is_cordoned: pool.phase == ClusterPhase::Cordoned,
             has_drain: traffic.drains.iter().any(|drain| drain.cluster == pool.name),
             can_answer: decided.is_in_levels() || decided.is_reserve(),
-            tier: pool.tier.try_into().unwrap_or(u8::MAX),
-        }
+            rank: PoolRank { tier: pool.tier.try_into().unwrap_or(u8::MAX), is_weightless },
+            failing_address: failing_address.map(Box::new),
+        };
+        usage.is_down &= usage.role() != PoolRole::TakenOut;
+        usage
     }
 }
 
@@ -196,6 +204,11 @@ impl RecordUsage {
     /// All traffic of a record.
     pub const WHOLE: u32 = 1_000_000;
 
+    /// Returns the worst state that applies.
+    pub fn state(&self) -> NameState {
+        self.health.name_state()
+    }
+
     /// Like [`RecordUsage::pools`], but a cluster with several record sets has an entry for each.
     pub fn pools_by_set(&self) -> &[PoolUsage] {
         self.sets.as_ref().map_or(&self.pools, |sets| &sets.pools)
@@ -206,9 +219,9 @@ impl RecordUsage {
         self.unserved().iter().map(|one| one.location.clone()).collect()
     }
 
-    /// Returns the last tier that is in the answers.
-    pub fn active_tier<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<u8> {
-        pools.into_iter().filter(|pool| pool.is_served()).map(|pool| pool.tier).max()
+    /// Returns the last rank that is in the answers.
+    pub fn active_rank<'a>(pools: impl IntoIterator<Item = &'a PoolUsage>) -> Option<PoolRank> {
+        pools.into_iter().filter(|pool| pool.is_served()).map(|pool| pool.rank).max()
     }
 
     pub(crate) fn unserved(&self) -> &[UnservedLocation] {
@@ -228,28 +241,13 @@ impl RecordUsage {
                 pools.push(PoolUsage::of(traffic, index, percents));
             }
         }
-        let has_passing = traffic.health.addresses.values().any(|verdict| *verdict == AddressVerdict::Passing);
-        let state = if !pools.iter().any(PoolUsage::is_served) {
-            NameState::NoAddresses
-        } else if traffic.is_idle() {
-            NameState::NoReadyEndpoints
-        } else if traffic.general.own().failed_open() {
-            NameState::FailedOpen
-        } else if traffic.is_all_down() && !has_passing {
-            NameState::AllUnready
-        } else if traffic.general.is_failed_over() || traffic.general.pinned_tier > 0 {
-            NameState::FailedOver
-        } else if pools.iter().any(|pool| pool.is_down) || !unserved.is_empty() {
-            NameState::Degraded
-        } else {
-            NameState::Healthy
-        };
+        let health = Health::of(traffic, &pools, !unserved.is_empty());
         if !traffic.has_record_sets() {
-            return Self { state, pools: pools.into(), sets: None };
+            return Self { health, pools: pools.into(), sets: None };
         }
         let clusters =
             pools.chunk_by(|one, other| one.id.cluster == other.id.cluster).map(PoolUsage::of_cluster).collect();
-        Self { state, pools: clusters, sets: Some(Box::new(SetUsage { pools, unserved })) }
+        Self { health, pools: clusters, sets: Some(Box::new(SetUsage { pools, unserved })) }
     }
 }
 

@@ -56,8 +56,12 @@ impl NameReport<'_> {
         let limit = policy.max_addresses.map(|limit| format!("at most {limit} per answer"));
         let applies_at_levels = self.audience.pinned_tier > 0 || policy.failover.failback == Failback::Manual;
         let failover = self.failover(inputs.pin.as_deref());
-        let failover =
-            if applies_at_levels { failover } else { or_skipped(!policy.failover.tiers.is_empty(), failover) };
+        let has_roles = self.candidates().any(|answer| answer.pool.has_role());
+        let failover = match applies_at_levels {
+            _ if has_roles => "by the roles PRIMARY and SECONDARY".to_owned(),
+            true => failover,
+            false => or_skipped(!policy.failover.tiers.is_empty(), failover),
+        };
         let clients = self.evaluation.rule_summary(self.coverage, self.client);
         let clients = clients.or_else(|| self.client_policy(&inputs.client_policies));
         let summaries = [
@@ -66,7 +70,7 @@ impl NameReport<'_> {
             ("drain", self.drains()),
             ("failover", failover),
             ("proximity", or_skipped(policy.proximity, proximity)),
-            ("weights", self.weights()),
+            ("weights", if has_roles { "not configured".to_owned() } else { self.weights() }),
             ("maxAddresses", limit.unwrap_or_else(|| "not configured".to_owned())),
         ];
         let summaries = clients.map(|summary| ("clients", summary)).into_iter().chain(summaries);

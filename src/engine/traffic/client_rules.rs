@@ -168,6 +168,11 @@ impl Evaluation {
         destinations
     }
 
+    /// Whether the clients of a rule get no healthy pool, although the rule has pools.
+    pub(crate) fn has_rule_down(&self) -> bool {
+        self.rule_faults().iter().any(|(_, fault)| matches!(fault, RuleFault::NoAddress | RuleFault::Down))
+    }
+
     /// Returns the rules that fail their clients, by index. If no pool serves at all, other findings report that.
     pub(super) fn rule_faults(&self) -> Vec<(usize, RuleFault)> {
         if !self.general.own().families.iter().flat_map(FamilyDecision::pools).any(|(_, decided)| decided.is_serving())

@@ -72,7 +72,7 @@ pub(crate) use self::{
     record_sets::PoolOffer,
     remaining::remaining_addresses,
     shares::{Share, Shares, traffic_percents},
-    track::{RecordHealthState, RecordTraffic, TrackedHealth},
+    track::{RecordTraffic, TrackedHealth},
 };
 pub use self::{
     drains::{AppliedDrain, DrainCheckpoint, SharedDrain},

@@ -179,11 +179,6 @@ impl Evaluation {
         let is_checked = passes || matches!(pool.phase, ClusterPhase::KeptByCheck { .. });
         pool.phase.is_unready() && is_checked && self.general.own().pools[index].is_healthy()
     }
-
-    /// Whether an address of a pool fails the policy's health check at this server.
-    pub(crate) fn has_failing_address(&self, pool: &Pool) -> bool {
-        has_failing_address(&self.health, pool)
-    }
 }
 
 impl ClusterResult {
@@ -226,7 +221,12 @@ impl AudienceResult {
             Some(removal) if !ignores_tiers => removal.clone(),
             _ => Removal::Weightless { is_near: false },
         };
-        Outcome::removed(PoolState::of(&self.pools[index], Some(&removal), self.best_cluster), removal)
+        let pool = &self.pools[index];
+        let state = PoolState::of(pool, Some(&removal), self.best_cluster);
+        if pool.has_role() && pool.weight == 0 && matches!(removal, Removal::Weightless { .. } | Removal::Standby) {
+            return Outcome::kept_out(state, "failover", "it is the standby".to_owned());
+        }
+        Outcome::removed(state, removal)
     }
 
     /// Returns the state of a healthy pool that waits for a failback in either address family.

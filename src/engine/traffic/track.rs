@@ -64,7 +64,6 @@ pub(crate) struct TrackedHealth {
     pub(crate) rule_faults: Vec<(usize, RuleFault)>,
     /// Whether a pin removes a tier.
     pub(crate) is_pinned: bool,
-    failed_over: bool,
     is_idle: bool,
     /// Whether a server that restarted without this state would answer differently.
     pub(super) must_persist: bool,
@@ -96,18 +95,6 @@ pub enum TrafficEventKind {
     Recovered,
 }
 
-/// The health of a record, the worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum RecordHealthState {
-    NoReadyEndpoints,
-    FailedOpen,
-    /// A client rule with `whenDown: Stay` has no healthy pool.
-    RuleDown,
-    FailedOver,
-    TargetsFailing,
-    Healthy,
-}
-
 impl RecordTraffic {
     /// Returns the state of a record that is not steered; `None` if it depends on no Service either.
     pub(crate) fn unsteered(backends: BTreeSet<NamespacedName>) -> Option<Self> {
@@ -118,23 +105,6 @@ impl RecordTraffic {
 impl TrackedHealth {
     pub(super) fn of(health: HealthView) -> Self {
         Self { health, must_persist: true, ..Self::default() }
-    }
-
-    /// Returns the worst state that applies.
-    pub(crate) fn state(&self) -> RecordHealthState {
-        if self.is_idle {
-            RecordHealthState::NoReadyEndpoints
-        } else if self.failed_open {
-            RecordHealthState::FailedOpen
-        } else if self.rule_faults.iter().any(|(_, fault)| *fault != RuleFault::NoPool) {
-            RecordHealthState::RuleDown
-        } else if self.failed_over {
-            RecordHealthState::FailedOver
-        } else if self.failing_addresses() > 0 {
-            RecordHealthState::TargetsFailing
-        } else {
-            RecordHealthState::Healthy
-        }
     }
 
     pub(crate) fn failing_addresses(&self) -> usize {
@@ -291,7 +261,6 @@ impl Evaluator<'_> {
             failed_family: general.own().only_failed_family(),
             rule_faults: evaluation.rule_faults(),
             is_pinned: general.pinned_tier > 0,
-            failed_over: general.is_failed_over(),
             is_idle: evaluation.is_idle(),
             must_persist: evaluation.must_persist(),
             damped: damped.unwrap_or(&general.ready).clone(),

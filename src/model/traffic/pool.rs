@@ -12,6 +12,7 @@ use super::{Backends, PoolSet, PoolState, pool_label};
 use crate::{
     ClusterName, LoadBalancerItem,
     collections::CollectBTree as _,
+    discovery::RoutingKind,
     health::ClusterPhase,
     steering::{ClusterTarget, LoadBalancer},
 };
@@ -164,6 +165,11 @@ impl Pool {
     /// Returns the identifier of its record set if its cluster has several pools.
     pub fn qualifier(&self) -> Option<&Arc<str>> {
         self.set.as_ref()?.qualifier()
+    }
+
+    /// Whether it is a record set with the role `PRIMARY` or `SECONDARY`.
+    pub fn has_role(&self) -> bool {
+        self.set.as_ref().is_some_and(|set| set.kind() == Some(RoutingKind::Failover))
     }
 
     /// Returns its identity.

@@ -51,9 +51,9 @@ impl Recorder {
     ) {
         self.unresolved.records.retain(|key, _| health.records.contains_key(key));
         for (key, record) in &health.records {
-            let active = RecordUsage::active_tier(record.pools.iter().map(|pool| &pool.health));
+            let active = RecordUsage::active_rank(record.pools.iter().map(|pool| &pool.health));
             let pools = record.pools.iter().map(|pool| {
-                let is_preferred = active.is_none_or(|active| pool.health.tier <= active);
+                let is_preferred = active.is_none_or(|active| pool.health.rank <= active);
                 PoolUsage { parts: is_preferred.into(), ..pool.health.clone() }
             });
             let before =

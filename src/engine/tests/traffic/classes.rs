@@ -106,7 +106,7 @@ fn a_kept_name_is_reported_as_down_and_has_a_short_ttl_among_several_pools() {
     assert_eq!(federation.policy_conditions("web"), "!Healthy:NoReadyEndpoints");
     assert!(federation.report().contains("the name keeps its addresses"), "{}", federation.report());
     let inspector = federation.engine.inspect();
-    assert_eq!(inspector.summary_of(&record()).unwrap().usage.state, NameState::NoReadyEndpoints);
+    assert_eq!(inspector.summary_of(&record()).unwrap().usage.state(), NameState::NoReadyEndpoints);
     let cluster = &inspector.explain(&level("").parse().unwrap()).record.unwrap().clusters[0];
     assert!(cluster.used && cluster.reason.starts_with("no endpoint is ready (0 of 1)"), "{cluster:?}");
 }

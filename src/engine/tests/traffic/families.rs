@@ -72,7 +72,7 @@ fn tiers_and_fail_open_hold_for_each_family(
     let mut federation = with_policy(clusters, tiered());
     federation.fail(failing);
     assert_eq!(federation.content(""), content);
-    assert_eq!(federation.engine.inspect().summary_of(&record()).unwrap().usage.state, state);
+    assert_eq!(federation.engine.inspect().summary_of(&record()).unwrap().usage.state(), state);
     assert!(federation.policy_conditions("web").ends_with(&format!("Healthy:{state:?}")));
     assert_eq!(federation.engine.inspect().traffic_counts().failed_open, u64::from(state == NameState::FailedOpen));
 }

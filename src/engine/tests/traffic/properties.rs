@@ -130,7 +130,7 @@ proptest! {
         let routing = engine.inspect().routing(&summary.names[0]).unwrap();
         let used: Vec<_> = routing.shares.iter().filter(|share| share.actual > 0.0).map(|share| share.pool.clone()).collect();
         prop_assert_eq!(BTreeSet::from_iter(&used), BTreeSet::from_iter(&routing.levels[0].answering));
-        prop_assert_eq!(used.is_empty(), summary.usage.state == NameState::NoAddresses);
+        prop_assert_eq!(used.is_empty(), summary.usage.state() == NameState::NoAddresses);
         let parts: u32 = summary.usage.pools.iter().map(|pool| pool.parts).sum();
         let wanted: f64 = routing.shares.iter().map(|share| share.wanted).sum();
         prop_assert!(used.is_empty() || parts.abs_diff(RecordUsage::WHOLE) < 5 && (wanted - 100.0).abs() < 0.001);
