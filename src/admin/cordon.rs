@@ -12,7 +12,7 @@ use mcdns_model::{
     check::{OneLine, shorten},
     collections::CollectBTree as _,
 };
-use mcdns_runtime::{Input, now, plural};
+use mcdns_runtime::{Input, now};
 use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -187,7 +187,7 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
         tracing::warn!(cluster = name, cordoned, names, "cordon changed at the admin port");
         Ok(CordonResponse {
             scope: Scope::Replica,
-            message: local_message(&name, cordoned, persistent, names),
+            message: local_message(&name, cordoned, persistent),
             emptied_names,
             emptied_views,
         })
@@ -201,13 +201,12 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
 }
 
 /// Describes a cordon or an uncordon at this replica. `persistent` means that it survives a restart.
-fn local_message(cluster: &str, cordoned: bool, persistent: bool, names: usize) -> String {
+fn local_message(cluster: &str, cordoned: bool, persistent: bool) -> String {
     let restart = if persistent { "also after a restart" } else { "or a restart" };
     format!(
-        "{cluster} {} at this replica: {} changed; this lasts until the opposite command or a change of the \
+        "{cluster} {} at this replica; this lasts until the opposite command or a change of the \
          cordon annotation, {restart}",
-        state_phrase(cordoned),
-        plural(names, "name")
+        state_phrase(cordoned)
     )
 }
 
@@ -222,10 +221,10 @@ mod tests {
     #[test]
     fn the_message_says_when_a_local_cordon_ends() {
         assert_eq!(
-            local_message("c1", false, false, 3),
-            "c1 is not cordoned at this replica: 3 names changed; this lasts until the opposite command or a change of \
+            local_message("c1", false, false),
+            "c1 is not cordoned at this replica; this lasts until the opposite command or a change of \
              the cordon annotation, or a restart"
         );
-        assert!(local_message("c1", true, true, 1).ends_with(" annotation, also after a restart"));
+        assert!(local_message("c1", true, true).ends_with(" annotation, also after a restart"));
     }
 }

@@ -43,11 +43,10 @@ pub(crate) struct SimulateQuery {
     pub(crate) records: String,
     /// With `drain`: the pool that takes the traffic.
     pub(crate) to: Option<String>,
-    // `over` and `ttl` are validated as for a real drain, but do not affect the result.
-    /// With `drain`: its duration, which is only checked.
+    /// With `drain`: its duration.
     #[param(value_type = Option<String>)]
     pub(crate) over: Option<TimeSpan>,
-    /// With `drain`: its TTL in seconds, which is only checked.
+    /// With `drain`: its TTL in seconds.
     #[param(value_type = Option<u32>)]
     pub(crate) ttl: Option<Ttl>,
 }
@@ -103,16 +102,27 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
     let slot = admin.simulations.clone().acquire_owned().await;
     let prepared = admin.view(|state| {
         let scenario = query.scenario(state.engine())?;
-        Ok::<_, ApiError>((Simulator::for_scenario(state.engine(), &scenario), scenario, Topology::of(state.sites())))
+        Ok::<_, ApiError>((
+            Box::new(Simulator::for_scenario(state.engine(), &scenario)),
+            scenario,
+            Topology::of(state.sites()),
+        ))
     });
-    let (simulator, scenario, topology) = prepared.await??;
+    let (mut simulator, scenario, topology) = prepared.await??;
+    while !simulator.has_served() {
+        let read = admin.view(move |state| {
+            simulator.read_served(state.engine());
+            simulator
+        });
+        simulator = read.await?;
+    }
     let Admin { until_unready, probe_timeout, .. } = *admin;
     let times = ReadinessTimes { until_unready, probe_timeout, ..ReadinessTimes::default() };
     let destinations = admin.destinations.clone();
     let views = admin.publisher_views.clone();
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        topology.simulate(simulator, &scenario, times, &destinations, &views)
+        topology.simulate(*simulator, &scenario, times, &destinations, &views)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

@@ -3,7 +3,7 @@
 use std::iter::successors;
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_engine::{Detection, PublishingEstimate, SimulatedOutcome, Simulation, Survival};
+use mcdns_engine::{Detection, PublishingEstimate, SimulatedName, SimulatedOutcome, Simulation, Survival};
 use mcdns_model::collections::{SortedMap, SortedSet};
 use mcdns_plan::{Content, Group, RecordSet, active_targets, level, type_family};
 use mcdns_publish::{ALIAS_TTL, Publisher, RoutedName};
@@ -36,7 +36,7 @@ impl SimulatedZone<'_> {
     /// that the publisher reads.
     pub(crate) fn leave_to_provider(&self, view: Option<&str>, simulation: &mut Simulation) -> PublishingEstimate {
         let mut automatic = SortedSet::new();
-        let mut stranded = SortedSet::new();
+        let mut stranded = Vec::new();
         for row in &mut simulation.names {
             let is_affected = row.view.as_deref() == view
                 && row.outcome != SimulatedOutcome::NoHealthyTarget
@@ -54,7 +54,7 @@ impl SimulatedZone<'_> {
                 row.after.clone_from(&row.before);
                 row.detection = None;
                 row.move_seconds = None;
-                stranded.insert(row.name.clone());
+                stranded.push(&*row);
             } else if row.outcome == SimulatedOutcome::Moved {
                 let ttls = before.iter().flat_map(Group::sets).map(|set| set.ttl.unwrap_or(ALIAS_TTL));
                 row.detection = Some(Detection::HealthCheck);
@@ -67,7 +67,7 @@ impl SimulatedZone<'_> {
         PublishingEstimate {
             publishers: [self.publisher.name().to_owned()].into(),
             automatic_names: automatic.len(),
-            stranded_names: stranded.len(),
+            stranded_names: SimulatedName::count(stranded.into_iter()),
             ..PublishingEstimate::default()
         }
     }

@@ -159,7 +159,8 @@ fn blocked_warning(simulation: &Simulation) -> Markup {
 fn summary(simulation: &Simulation, query: &Query) -> Markup {
     let first_of = |wanted: SimulatedOutcome| {
         let worse = OUTCOMES.iter().map(|(outcome, ..)| *outcome).take_while(|outcome| *outcome != wanted);
-        let offset: usize = worse.map(|outcome| simulation.count(outcome)).sum();
+        let offset: usize =
+            worse.map(|outcome| simulation.names.iter().filter(|name| name.outcome == outcome).count()).sum();
         query.with(PATH, "offset", &offset.to_string()) + "#affected"
     };
     html! {
@@ -239,6 +240,7 @@ fn affected_names(simulation: &Simulation, offset: usize, query: &Query) -> Mark
                     @if let Some(view) = &name.view { " " span.chip { "view " (view) } }
                     @if let Some(rule) = &name.client_rule { " " span.chip { "rule " (rule) } }
                     @if let Some(location) = &name.location { " " span.chip { "in " (location) } }
+                    @if name.fallback_names > 0 { " " span.note { "and " (name.fallback_names) " falling back to it" } }
                 }
                 td { (tone.badge(label)) }
                 td { (pools(&name.before)) }

@@ -117,6 +117,9 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
     for names in views.chain(rows.is_empty().then_some(&[][..])) {
         output.say(&format!("{cause} {}: {}", OneLine(&list(&simulation.pools)), summary(names)));
     }
+    if simulation.names.iter().any(|name| name.fallback_names > 0) {
+        output.say("note: the counts include the region and availability zone names that fall back to a listed name");
+    }
     if let Some(warning) = simulation.remaining_warning() {
         output.say(&format!("warning: {}", OneLine(&warning)));
     }
@@ -158,7 +161,7 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
 
 /// Counts the outcomes of the names of one view.
 fn summary(names: &[SimulatedName]) -> String {
-    let count = |outcome| names.iter().filter(|name| name.outcome == outcome).count();
+    let count = |outcome| SimulatedName::count(names.iter().filter(|name| name.outcome == outcome));
     let mut parts = vec![format!("{} would move", plural(count(SimulatedOutcome::Moved), "name"))];
     for (outcome, what) in
         [(SimulatedOutcome::Kept, "would not"), (SimulatedOutcome::NoHealthyTarget, "would have no healthy target")]

@@ -7,7 +7,7 @@ use mcdns_model::{
     ClusterName, RecordId,
     collections::SortedMap,
     steering::TargetProblem,
-    traffic::{AddressVerdict, Family, Pool, PoolState},
+    traffic::{AddressVerdict, Exclusion, Family, Pool, PoolState},
 };
 
 use super::WorkloadReport;
@@ -38,7 +38,12 @@ pub(crate) enum Clients {
 /// The answers at the names of one record.
 #[derive(Debug, Default)]
 pub(crate) struct RecordAnswers {
+    /// Omits the region and availability zone names without a pool of their own.
     pub(crate) names: SortedMap<Audience, AnsweringPools>,
+    /// The level of each of those names, unless it is a host name or an alias.
+    pub(crate) levels: SortedMap<OwnerName, Coverage>,
+    /// The clusters and external targets that have the workload.
+    pub(crate) clusters: BTreeSet<ClusterName>,
     /// The records that serve one host name together, if this record answers for all of them.
     pub(crate) members: Vec<RecordId>,
     pub(crate) ttl: Ttl,
@@ -65,12 +70,19 @@ impl WorkloadReport {
         let evaluation = &self.record.traffic;
         let general = &evaluation.general;
         let mut names = layer.context().coverage(&self.record);
+        let levels = if self.has_levels() { names.clone() } else { SortedMap::new() };
         let aliases = self.record.wanted.iter().filter(|(_, wanted)| matches!(wanted, WantedContent::Prefix(_)));
         names.extend(aliases.map(|(name, _)| (name.clone(), Coverage::Global)));
         let is_own = |name: &OwnerName| {
             layer.winner(name).is_some_and(|winner| winner.claimant().key() == *key) && !layer.is_reserved(name)
         };
         let mut record = RecordAnswers {
+            clusters: general
+                .pools
+                .iter()
+                .filter(|pool| pool.exclusion != Some(Exclusion::Absent))
+                .map(|pool| pool.name.clone())
+                .collect(),
             ttl: self.record.ttl,
             is_idle: evaluation.is_idle(),
             goes_to_route53: layer.context().goes_to_route53(&self.record),
@@ -78,8 +90,13 @@ impl WorkloadReport {
             ..RecordAnswers::default()
         };
         for (name, at) in names.iter().filter(|(name, _)| is_own(name)) {
+            let is_level = matches!(at, Coverage::Level { .. });
+            if is_level && general.answering_indices(at).is_empty() {
+                continue;
+            }
             record.names.insert((name.clone(), Clients::Others), pools_after_cnames(evaluation, &names, at));
-            if matches!(at, Coverage::Level { .. }) {
+            record.levels.extend(levels.get(name).map(|level| (name.clone(), level.clone())));
+            if is_level {
                 continue;
             }
             for (index, rule) in general.policy.client_rules.iter().enumerate() {
@@ -125,19 +142,21 @@ fn checked_pools(evaluation: &Evaluation, options: &TrafficOptions) -> CheckedPo
     pools.map(|pool| (pool.name.clone(), time)).collect()
 }
 
-/// Returns the pools at a name, or at the level to which it falls back.
+/// Returns the pools at a name. During a drain, only some of its answers may fall back to the level above.
 fn pools_after_cnames(
     evaluation: &Evaluation,
     names: &SortedMap<OwnerName, Coverage>,
     at: &Coverage,
 ) -> AnsweringPools {
-    let answers = answering_pools(evaluation, &[&evaluation.general], at);
-    match at {
-        Coverage::Level { above, .. } if answers.is_empty() && evaluation.general.climbs => {
-            names.get(above).map_or(answers, |above| pools_after_cnames(evaluation, names, above))
-        }
-        _ => answers,
+    let general = &evaluation.general;
+    let mut answers = answering_pools(evaluation, &[general], at);
+    if let Coverage::Level { above, .. } = at
+        && let Some(above) = names.get(above)
+        && general.stages.iter().any(|(_, decision)| general.pools_at(decision, at).is_empty())
+    {
+        answers.extend(pools_after_cnames(evaluation, names, above));
     }
+    answers
 }
 
 /// Returns the pools that answer at a name according to any of `parts`, which are `whole` or its client rules.

@@ -143,6 +143,10 @@ pub struct SimulatedName {
     pub after: BTreeSet<ClusterName>,
     /// What that means for clients.
     pub outcome: SimulatedOutcome,
+    /// The number of region and availability zone names that fall back to this name both now and then. The same happens
+    /// to them, and they are not listed. Absent if 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub fallback_names: usize,
     /// The addresses of the removed pools that would stay at this name.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub remaining_addresses: BTreeSet<String>,
@@ -205,9 +209,9 @@ impl UnknownLocation {
 }
 
 impl Simulation {
-    /// Counts the names with an outcome, once for each view, client rule and location.
+    /// Counts the names with an outcome in any view, for any clients.
     pub fn count(&self, outcome: SimulatedOutcome) -> usize {
-        self.names.iter().filter(|name| name.outcome == outcome).count()
+        SimulatedName::count(self.names.iter().filter(|name| name.outcome == outcome))
     }
 
     /// Whether the simulation has covered every workload that discovery could find.
@@ -249,7 +253,7 @@ impl Simulation {
 
     fn unchecked_warning(&self, detection: Detection, effect: &str, help: &str) -> Option<UncheckedWarning> {
         let is_unchecked = |name: &&SimulatedName| name.detection == Some(detection) && name.member_check.is_none();
-        let count = self.names.iter().filter(is_unchecked).count();
+        let count = SimulatedName::count(self.names.iter().filter(is_unchecked));
         let names = if count == 1 { "name" } else { "names" };
         let message = format!("no health check would notice the failure for {count} {names}: {effect}");
         (count > 0).then(|| UncheckedWarning { message, help: help.to_owned() })
@@ -278,7 +282,18 @@ pub(super) fn whole_seconds(time: Duration) -> u64 {
     time.as_millis().div_ceil(1000).try_into().unwrap_or(u64::MAX)
 }
 
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
 impl SimulatedName {
+    /// Counts the different names among these, with those that fall back to them.
+    pub fn count<'a>(names: impl Iterator<Item = &'a Self>) -> usize {
+        let names: BTreeMap<_, _> = names.map(|name| (&name.name, name.fallback_names)).collect();
+        names.len() + names.values().sum::<usize>()
+    }
+
     /// Returns the name with its client rule or location, for display.
     pub fn title(&self) -> String {
         match (&self.client_rule, &self.location) {

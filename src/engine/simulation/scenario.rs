@@ -7,9 +7,12 @@ use mcdns_model::{ClusterName, RecordId, RecordKind, collections::SortedSet, lev
 
 use super::{
     ReadinessTimes, Simulator,
+    compare::{AnswersByRecord, answers},
     result::{Simulation, UnknownLocation},
 };
 use crate::{engine::Engine, inspect::Inspector, layer::Claimant, traffic::DrainScope};
+
+const RECORDS_PER_READ: usize = 200;
 
 /// A change to simulate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,9 +33,31 @@ pub enum Scenario {
 }
 
 impl Simulator {
-    /// Like [`Simulator::new`], but valid only for this scenario.
+    /// Like [`Simulator::new`], but valid only for this scenario. It reads only the first of the served answers, so that
+    /// it blocks the engine briefly; call [`Simulator::read_served`] until the rest is read.
     pub fn for_scenario(engine: &Engine, scenario: &Scenario) -> Self {
-        Self(engine.copy_for_simulation(Some(&records_for(engine.inspect(), scenario))))
+        let inspector = engine.inspect();
+        let records = records_for(inspector, scenario);
+        let copy = engine.copy_for_simulation(Some(&records));
+        let unread = if inspector.layers.has_own_targets() {
+            inspector.record_ids().cloned().collect()
+        } else {
+            Vec::from_iter(records)
+        };
+        let mut simulator = Self { copy, served: AnswersByRecord::new(), unread };
+        simulator.read_served(engine);
+        simulator
+    }
+
+    /// Whether all served answers have been read.
+    pub fn has_served(&self) -> bool {
+        self.unread.is_empty()
+    }
+
+    /// Reads the served answers of some more records.
+    pub fn read_served(&mut self, engine: &Engine) {
+        let keys = self.unread.split_off(self.unread.len().saturating_sub(RECORDS_PER_READ));
+        self.served.extend(answers(engine, &keys, &BTreeSet::new()));
     }
 
     /// Returns what a scenario does. Only a failure can name an unknown location. `until_unready` is the time

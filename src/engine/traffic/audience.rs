@@ -46,7 +46,7 @@ pub(crate) struct AudienceResult {
     /// Whether the record simply answers with its ready clusters, or has no address at all.
     pub(crate) is_plain: bool,
     /// Whether empty levels fall back to the level above.
-    pub(crate) climbs: bool,
+    pub(super) climbs: bool,
     /// The first tier that a pin allows; 0 without one.
     pub(crate) pinned_tier: usize,
     /// The verdicts and the active tiers.

@@ -135,18 +135,19 @@ impl Evaluation {
         })
     }
 
-    /// Returns the evaluations that can answer the clients of a rule: the rule's own or, if the clients have left the
-    /// rule, those of the next less specific rules.
+    /// Returns the evaluations that can answer the clients of a rule: the rule's own and, as far as the clients have
+    /// left the rule, those of the next less specific rules.
     ///
     /// Only the geolocation database knows where a network is. So the clients of a network without an enclosing rule
     /// may reach any rule that matches by location, or the general evaluation.
     pub(crate) fn destinations(&self, index: usize) -> Vec<&AudienceResult> {
-        if !self.by_rule[index].is_left() {
-            return vec![&self.by_rule[index]];
+        let own = &self.by_rule[index];
+        if own.leaving_percent == 0 {
+            return vec![own];
         }
         let clients = &self.general.policy.client_rules[index].clients;
-        let serving = || self.client_rules().filter(|(_, one)| !one.is_left());
-        let mut destinations = Vec::new();
+        let serving = || self.client_rules().filter(|(_, other)| !other.is_left() && !std::ptr::eq(*other, own));
+        let mut destinations = if own.is_left() { Vec::new() } else { vec![own] };
         for country in &clients.countries {
             let of_continent = serving().find(|(rule, _)| rule.clients.continents.contains(&country.continent()));
             destinations.push(of_continent.map_or(&self.general, |(_, one)| one));

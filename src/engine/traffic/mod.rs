@@ -194,6 +194,14 @@ impl TrafficLayer {
         self.tracked = saved.iter().cloned().map(|(key, health)| (key, TrackedHealth::of(health))).collect();
     }
 
+    /// Adds the verdicts that are not saved, because a restarted server would probe again. A simulation does not.
+    fn add_verdicts(&mut self, original: &Self) {
+        for (key, tracked) in original.tracked.iter().filter(|(_, tracked)| !tracked.health.addresses.is_empty()) {
+            let verdicts = || HealthView { addresses: tracked.health.addresses.clone(), ..HealthView::default() };
+            self.tracked.entry(key.clone()).or_insert_with(|| TrackedHealth::of(verdicts()));
+        }
+    }
+
     fn health_to_persist(&self) -> Vec<(RecordId, HealthView)> {
         let health_to_persist = self.tracked.iter().filter(|(_, tracked)| tracked.must_persist);
         health_to_persist.map(|(key, tracked)| (key.clone(), tracked.health.clone())).collect()
@@ -217,6 +225,10 @@ impl Traffic {
         copy.drains.shared.clone_from(&self.drains.shared);
         copy.policies.held.clone_from(&self.policies.held);
         copy.recover(self.memory());
+        copy.union.add_verdicts(&self.union);
+        for ((_, layer), (_, original)) in copy.views.iter_mut().zip(&self.views) {
+            layer.add_verdicts(original);
+        }
         copy.failbacks = self.failbacks.copy_for_simulation();
         for kind in [ResourceKind::TrafficPolicy, ResourceKind::Drain] {
             let objects = facts.model().objects_of_kind(kind, &Scope::Host);

@@ -156,7 +156,14 @@ impl Traffic {
                 }
                 Some(next)
             }
-            None if state.is_local() => Some(state.spec.completed(state.generation, &state.facts())),
+            None if state.is_local() => {
+                // Drains take effect in the order of their starts, so a preview must keep that order.
+                let mut completed = state.spec.completed(state.generation, &state.facts());
+                let after_others = self.drains.latest_start.map(|latest| Timestamp(latest.0.saturating_add(1)));
+                completed.start =
+                    state.status.as_ref().map(|status| status.start).or(after_others).unwrap_or(completed.start);
+                Some(completed)
+            }
             None => state.status.clone(),
         }
     }
