@@ -12,7 +12,7 @@ use mcdns_model::{
     check::{OneLine, shorten},
     collections::CollectBTree as _,
 };
-use mcdns_runtime::{Input, now};
+use mcdns_runtime::{Input, now, plural};
 use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -20,6 +20,7 @@ use utoipa::ToSchema;
 use crate::{
     Admin,
     error::{ApiError, Result},
+    pools::Pools,
     scope::{Scope, at_host},
     views,
 };
@@ -89,10 +90,24 @@ pub fn twin_warning(cluster: &str, twins: &BTreeSet<String>) -> Option<String> {
     ))
 }
 
-/// Appends the warning about the cluster's other names to the message of a cordon.
-async fn warn_of_twins(admin: &Admin, cluster: String, response: &mut CordonResponse) -> Result<()> {
-    let warning = admin.view(move |state| twin_warning(&cluster, &uncordoned_twins(state.engine(), &cluster))).await?;
-    response.message.extend(warning.map(|warning| format!("; {warning}")));
+/// Returns the warning that a cordoned cluster was the only one for some clients of this many workloads.
+pub fn stranding_warning(cluster: &str, workloads: usize) -> Option<String> {
+    (workloads > 0).then(|| {
+        format!(
+            "warning: {} is the only healthy cluster for a location or a client rule of {}; `mcdns status` names them",
+            OneLine(cluster),
+            plural(workloads, "workload")
+        )
+    })
+}
+
+/// Appends the warnings about the cluster's other names and about stranded clients to the message of a cordon.
+async fn add_warnings(admin: &Admin, cluster: String, response: &mut CordonResponse) -> Result<()> {
+    let clusters = Pools::read(admin, None).await?.clusters;
+    let Some(summary) = clusters.into_iter().find(|summary| summary.name == cluster) else { return Ok(()) };
+    let stranded = stranding_warning(&cluster, summary.workloads.irreplaceable);
+    let twins = admin.view(move |state| twin_warning(&cluster, &uncordoned_twins(state.engine(), &cluster))).await?;
+    response.message.extend(twins.into_iter().chain(stranded).map(|warning| format!("; {warning}")));
     Ok(())
 }
 
@@ -168,7 +183,7 @@ pub(crate) async fn set(
     let mut response =
         CordonResponse { scope: Scope::Host, message, emptied_names: Vec::new(), emptied_views: Vec::new() };
     if cordoned {
-        warn_of_twins(&admin, cluster, &mut response).await?;
+        add_warnings(&admin, cluster, &mut response).await?;
     }
     Ok(response)
 }
@@ -195,7 +210,7 @@ async fn at_replica(admin: &Admin, cluster: String, cordoned: bool) -> Result<Co
     let mut response: CordonResponse = reply.await.unwrap_or_else(|| Err(ApiError::unavailable()))?;
     admin.persist(&response.text(&cluster)).await?;
     if cordoned {
-        warn_of_twins(admin, cluster, &mut response).await?;
+        add_warnings(admin, cluster, &mut response).await?;
     }
     Ok(response)
 }

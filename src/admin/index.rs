@@ -268,17 +268,21 @@ impl ViewIndex {
         &self,
         unhealthy: &HashMap<RecordId, WorkloadState>,
     ) -> HashMap<&str, ClusterWorkloads> {
-        // Whether each pool fails for any record of each workload.
-        let mut failing = HashMap::<_, bool>::new();
+        // Whether each pool fails for any record of each workload, and whether it is irreplaceable for any.
+        let mut failing = HashMap::<_, (bool, bool)>::new();
         for (key, record) in &self.records {
             for pool in &record.summary.usage.pools {
-                *failing.entry((&*pool.id.cluster, key.without_host())).or_default() |= pool.is_down;
+                let (is_failing, is_irreplaceable) =
+                    failing.entry((&*pool.id.cluster, key.without_host())).or_default();
+                *is_failing |= pool.is_down;
+                *is_irreplaceable |= pool.is_irreplaceable;
             }
         }
         let mut counts = HashMap::<_, ClusterWorkloads>::new();
-        for ((pool, workload), is_failing) in failing {
+        for ((pool, workload), (is_failing, is_irreplaceable)) in failing {
             let count = counts.entry(pool).or_default();
             count.total += 1;
+            count.irreplaceable += usize::from(is_irreplaceable);
             if is_failing {
                 count.down += usize::from(unhealthy.get(&workload) == Some(&WorkloadState::Down));
                 count.reduced += usize::from(unhealthy.get(&workload) == Some(&WorkloadState::Reduced));

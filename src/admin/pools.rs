@@ -80,6 +80,9 @@ pub struct ClusterWorkloads {
     pub down: usize,
     /// Those that fail there, and that are still served.
     pub reduced: usize,
+    /// Those with a location or a client rule whose clients can get no other cluster.
+    #[serde(default)]
+    pub irreplaceable: usize,
 }
 
 /// The check that decides whether an unready member stays in the answers, as this server sees it.

@@ -149,7 +149,7 @@ fn a_cluster_in_its_grace_period_comes_with_the_cordon_that_moves_its_traffic() 
     let status = until_prints(&program, "status", "  ohio-1 is unreachable (since ");
     assert!(status.contains("help: 2 workloads still get traffic there until "), "{status}");
     assert!(status.contains("to move the traffic now, run `mcdns cordon ohio-1 --admin "), "{status}");
-    assert!(status.contains("also removes it from 1 workload without another healthy cluster"), "{status}");
+    assert!(status.contains("also removes it from 1 workload whose clients have no other healthy cluster"), "{status}");
 
     metadata["annotations"] = json!({"mcdns.io/cordon": "power <failure>"});
     write(&metadata);

@@ -61,6 +61,8 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
     });
     let replicas = ask_replicas(&arguments.cluster, choice);
     end_opposite_requests(&replicas, true, output);
+    let irreplaceable = replicas.iter().map(|(_, cluster)| cluster.workloads.irreplaceable).max();
+    let stranded = mcdns_admin::cordon::stranding_warning(&arguments.cluster, irreplaceable.unwrap_or_default());
     // Only a replica reads the members, and so knows their UIDs.
     let mut twins: BTreeSet<String> = replicas.into_iter().flat_map(|(_, cluster)| cluster.same_as).collect_btree();
     let warning = match effects {
@@ -70,7 +72,9 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
         }
         Err(error) => Some(format!("warning: cannot tell which names lose their last cluster: {error:#}")),
     };
-    for warning in warning.into_iter().chain(mcdns_admin::cordon::twin_warning(&arguments.cluster, &twins)) {
+    for warning in
+        warning.into_iter().chain(stranded).chain(mcdns_admin::cordon::twin_warning(&arguments.cluster, &twins))
+    {
         output.say(&warning);
     }
     Ok(Outcome::Fine)

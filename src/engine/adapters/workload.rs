@@ -8,6 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, LoadBalancerItem, NamespacedName, Object, ObjectKey, RecordId, RecordKind, Requester, ResourceKind,
+    WorkloadKind, WorkloadRef,
     collections::{CollectBTree as _, SortedSet},
     discovery::{HOSTNAME_FIELD, SourceKind},
     export::Export,
@@ -198,6 +199,13 @@ impl<'a> Workload<'a> {
             export.addresses = &one.items;
         }
         found
+    }
+
+    /// Returns the record of the object that has a record set.
+    pub(crate) fn record_of_set(self, set: &PoolSet) -> Option<RecordId> {
+        let object = &self.record_sets().get(set.age)?.exported.key;
+        let workload = WorkloadRef { kind: WorkloadKind::parse(object.kind.as_str())?, name: object.namespaced_name() };
+        Some(RecordId::of_workload(&workload, self.record_id()?.host().map(AsRef::as_ref)))
     }
 
     /// Like [`Workload::export_of`], but always with the load balancer that the object has now.

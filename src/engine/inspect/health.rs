@@ -33,10 +33,13 @@ impl Inspector<'_> {
                 // `diagnose` has already reported a missing annotation.
                 let finding =
                     view.redundancy_finding(key, state).filter(|one| one.reason != Reason::HostnameMissing)?;
-                let name = view.summary_of(key)?.names.first()?.to_string();
+                let pools = state.usage.pools_by_set();
+                let has_set = pools.iter().any(|pool| pool.object.as_deref() == Some(key));
+                let names = if has_set { view.claimed_names(key) } else { view.summary_of(key)?.names };
+                let name = names.iter().find(|name| view.supplies(key, name))?.to_string();
                 let quote = if name.starts_with('*') { "'" } else { "" };
-                let help =
-                    format!("restore it there; `mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
+                let action = finding.help.as_deref().unwrap_or("restore it there");
+                let help = format!("{action}; `mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
                 Some(finding.help(help).with_subject(key).at_origin(origin_of(view.facts.record_object(key))))
             });
             found.collect()
@@ -142,7 +145,8 @@ impl Inspector<'_> {
             // If several namespaces serve one host name together, a fault of another namespace's backends is not
             // reported for this record.
             let is_foreign_fault = !pool.has_cluster_outage() && self.is_unaffected_guest(key, &pool.id.cluster);
-            if is_foreign_fault || pool.is_taken_out() {
+            let is_of_other_object = pool.object.as_deref().is_some_and(|object| object != key);
+            if is_foreign_fault || is_of_other_object || pool.is_taken_out() {
                 pool.fault = None;
             }
         }
@@ -182,7 +186,15 @@ impl Inspector<'_> {
         let why = causes.iter().filter_map(|pool| Some(pool.fault?.brief().about(&pool.id.to_string())));
         let finding =
             Finding::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
-        Some(Finding { cause: lost_cluster(causes), ..finding })
+        let help = if worst == PoolState::FailbackDelayed { self.failback_help(key) } else { None };
+        Some(Finding { cause: lost_cluster(causes), help, ..finding })
+    }
+
+    /// Says when the failback delay of a record ends.
+    fn failback_help(&self, key: &RecordId) -> Option<String> {
+        let tiers = self.layer.tracked().get(key)?.health.all_tiers();
+        let end = tiers.flat_map(|tiers| tiers.recovering.values()).min()?;
+        Some(format!("nothing to do: the traffic returns at {}", end.to_utc()))
     }
 
     /// Returns the TrafficPolicy that governs a record.

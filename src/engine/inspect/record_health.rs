@@ -26,7 +26,7 @@ pub struct RecordHealth {
 pub struct ServedWorkloads {
     /// Those whose names all have another healthy pool, and that no check keeps in the cluster.
     pub movable: usize,
-    /// Those with a name that has no other healthy pool.
+    /// Those with a name that has no other healthy pool, for all its clients or for some.
     pub stranded: usize,
 }
 
@@ -57,7 +57,9 @@ impl<'a> Inspector<'a> {
         for view in self.served() {
             for (key, state) in view.layer.records() {
                 let pools = || state.usage.pools_by_set().iter();
-                let mut lost = pools().filter(|pool| pool.is_served() && self.is_lost(&pool.id.cluster)).peekable();
+                let mut lost = pools()
+                    .filter(|pool| (pool.is_served() || pool.is_irreplaceable) && self.is_lost(&pool.id.cluster))
+                    .peekable();
                 if lost.peek().is_none() || !view.has_name(state) {
                     continue;
                 }
@@ -65,7 +67,7 @@ impl<'a> Inspector<'a> {
                 for pool in lost {
                     let (is_stranded, will_leave) =
                         workloads.entry((&pool.id.cluster, key.without_host())).or_default();
-                    *is_stranded |= !has_other;
+                    *is_stranded |= !has_other || pool.is_irreplaceable;
                     *will_leave |= !pool.passes_check;
                 }
             }

@@ -28,7 +28,6 @@ use super::{
     presence::Presence,
     record_state::RecordState,
     sharing::HostRequesters,
-    usage::RecordUsage,
 };
 use crate::{
     adapters::Workload,
@@ -364,7 +363,7 @@ impl Layer {
         let backends = workload.backend_services();
         let traffic =
             context.record_traffic(key, backends, &computed, served, &mut self.siblings.answers).map(Box::new);
-        let usage = RecordUsage::of(&computed, context.unserved_locations(&computed));
+        let usage = context.usage(workload, &computed);
         let named_target = context.named_target(key, workload, &claim, &computed).map(Box::new);
         let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();

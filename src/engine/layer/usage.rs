@@ -4,17 +4,21 @@
 use std::net::IpAddr;
 
 use mcdns_model::{
-    ClusterName,
+    ClusterName, RecordId,
     health::ClusterPhase,
     traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState, Weights},
 };
 
 use super::{
+    Context,
     compute::ComputedRecord,
     health::{Health, NameState},
     locations::UnservedLocation,
 };
-use crate::traffic::{Coverage, Evaluation, traffic_percents};
+use crate::{
+    adapters::Workload,
+    traffic::{Coverage, Evaluation, traffic_percents},
+};
 
 /// The state and the shares of a record at its global name or hosts. It is computed with the record.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +62,10 @@ pub struct PoolUsage {
     pub can_answer: bool,
     /// Its place in the order of failover.
     pub rank: PoolRank,
+    /// Whether some clients can get no other cluster, because of their location at Route 53 or their client rule.
+    pub is_irreplaceable: bool,
+    /// The record of the object behind a record set. Several objects can serve one host name.
+    pub object: Option<Box<RecordId>>,
     /// One of its addresses that fails the policy's health check.
     pub(crate) failing_address: Option<Box<IpAddr>>,
 }
@@ -98,6 +106,8 @@ impl PoolUsage {
             has_drain: false,
             can_answer: false,
             rank: PoolRank::default(),
+            is_irreplaceable: false,
+            object: None,
             failing_address: None,
         }
     }
@@ -147,6 +157,7 @@ impl PoolUsage {
             passes_check: pools.iter().all(|pool| pool.passes_check),
             fault: pools.iter().filter_map(|pool| pool.fault).min(),
             can_answer: pools.iter().any(|pool| pool.can_answer),
+            is_irreplaceable: pools.iter().any(|pool| pool.is_irreplaceable),
             rank: pools.iter().map(|pool| pool.rank).min().unwrap_or_default(),
             ..pools[0].clone()
         }
@@ -188,6 +199,8 @@ impl PoolUsage {
             has_drain: traffic.drains.iter().any(|drain| drain.cluster == pool.name),
             can_answer: decided.is_in_levels() || decided.is_reserve(),
             rank: PoolRank { tier: pool.tier.try_into().unwrap_or(u8::MAX), is_weightless },
+            is_irreplaceable: traffic.is_last_of_rule(pool),
+            object: None,
             failing_address: failing_address.map(Box::new),
         };
         usage.is_down &= usage.role() != PoolRole::TakenOut;
@@ -227,9 +240,13 @@ impl RecordUsage {
     pub(crate) fn unserved(&self) -> &[UnservedLocation] {
         self.sets.as_ref().map_or(&[], |sets| &sets.unserved)
     }
+}
 
-    pub(super) fn of(computed: &ComputedRecord, unserved: Vec<UnservedLocation>) -> Self {
+impl Context<'_> {
+    pub(super) fn usage(&self, workload: Workload<'_>, computed: &ComputedRecord) -> RecordUsage {
         let traffic = &computed.traffic;
+        let unserved = self.unserved_locations(computed);
+        let has_locations = traffic.has_record_sets() && self.goes_to_route53(computed);
         let mut pools = Vec::with_capacity(traffic.general.pools.len());
         let shares = traffic.general.actual_shares(&traffic.general.stages, &Coverage::Global, None);
         for (index, percents) in traffic_percents(&shares).into_iter().enumerate() {
@@ -238,16 +255,19 @@ impl RecordUsage {
             let is_expected =
                 pool.is_present() || matches!(pool.exclusion, Some(Exclusion::NoLoadBalancer | Exclusion::Cordoned));
             if is_expected || !traffic.general.is_plain {
-                pools.push(PoolUsage::of(traffic, index, percents));
+                let mut usage = PoolUsage::of(traffic, index, percents);
+                usage.is_irreplaceable |= has_locations && traffic.is_last_of_location(pool);
+                usage.object = pool.set.as_ref().and_then(|set| workload.record_of_set(set)).map(Box::new);
+                pools.push(usage);
             }
         }
         let health = Health::of(traffic, &pools, !unserved.is_empty());
         if !traffic.has_record_sets() {
-            return Self { health, pools: pools.into(), sets: None };
+            return RecordUsage { health, pools: pools.into(), sets: None };
         }
         let clusters =
             pools.chunk_by(|one, other| one.id.cluster == other.id.cluster).map(PoolUsage::of_cluster).collect();
-        Self { health, pools: clusters, sets: Some(Box::new(SetUsage { pools, unserved })) }
+        RecordUsage { health, pools: clusters, sets: Some(Box::new(SetUsage { pools, unserved })) }
     }
 }
 

@@ -169,6 +169,17 @@ impl Evaluation {
         destinations
     }
 
+    /// Whether a rule with `whenDown: Stay` selects this pool, and no other healthy one.
+    pub(crate) fn is_last_of_rule(&self, pool: &Pool) -> bool {
+        self.client_rules().filter(|(rule, _)| rule.is_strict()).any(|(_, of_rule)| {
+            let mut others =
+                of_rule.pools.iter().zip(&of_rule.own().pools).filter(|(other, _)| other.name != pool.name);
+            pool.is_present()
+                && of_rule.pools.iter().any(|selected| selected.name == pool.name)
+                && !others.any(|(_, decided)| decided.is_healthy())
+        })
+    }
+
     /// Whether the clients of a rule get no healthy pool, although the rule has pools.
     pub(crate) fn has_rule_down(&self) -> bool {
         self.rule_faults().iter().any(|(_, fault)| matches!(fault, RuleFault::NoAddress | RuleFault::Down))

@@ -162,6 +162,17 @@ impl Evaluation {
         is_unresolved.then(|| self.written_targets(pool).iter().map(|target| without_addresses(pool, target)).collect())
     }
 
+    /// Whether a pool has a location that no healthy record set of another cluster includes.
+    pub(crate) fn is_last_of_location(&self, pool: &Pool) -> bool {
+        let Some(SetPlace::Location(clients)) = pool.set.as_ref().and_then(|set| set.place()) else { return false };
+        let mut others =
+            self.general.pools.iter().zip(&self.published.sets).filter(|(other, _)| other.name != pool.name);
+        !others.any(|(other, outcome)| {
+            let can_serve = outcome.is_healthy() || matches!(outcome, SetOutcome::Superseded(_));
+            can_serve && other.set.as_ref().is_some_and(|set| set.clients().includes(clients))
+        })
+    }
+
     /// Returns the locations that the record sets declare. None is known while a member has never been read, because
     /// it may have a set for any of them.
     pub(crate) fn declared_locations(&self) -> Vec<DeclaredLocation<'_>> {

@@ -73,7 +73,10 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
 fn cordon_advice(cluster: &str, target: &str, workloads: ServedWorkloads) -> String {
     let warning = match workloads.stranded {
         0 => String::new(),
-        count => format!(", which also removes it from {} without another healthy cluster", plural(count, "workload")),
+        count => format!(
+            ", which also removes it from {} whose clients have no other healthy cluster",
+            plural(count, "workload")
+        ),
     };
     format!(
         "run `mcdns cordon {cluster}{target}`{warning}; once it is repaired, run `mcdns uncordon {cluster}{target}`"
