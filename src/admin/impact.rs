@@ -59,6 +59,9 @@ pub struct Impact {
     partly_down: usize,
     /// Those that other pools serve.
     pub served_elsewhere: usize,
+    /// Those among `served_elsewhere` whose traffic goes to another object in the same cluster.
+    #[serde(skip)]
+    replaced: usize,
     /// Those whose answers or published records still have a failing pool, for example during its grace period.
     pub still_served: usize,
     /// The part of the message before the colon.
@@ -79,13 +82,16 @@ enum Effect {
     PartlyDown,
     StillServed,
     ServedElsewhere,
+    /// Another object of the host name serves in the same cluster.
+    Replaced,
 }
 
 /// Failures that have the same cause and began together.
 struct Outage {
     since: Timestamp,
     severity: Severity,
-    clusters: BTreeSet<ClusterName>,
+    /// Each cluster with the time of its first failure.
+    starts: SortedMap<ClusterName, Timestamp>,
     workloads: HashMap<RecordId, Effect>,
     /// See [`Impact::is_uncertain`].
     is_uncertain: bool,
@@ -154,7 +160,16 @@ impl Impact {
         let all = [
             (WorkloadState::Down, self.down - self.partly_down, ["is down", "are down"]),
             (WorkloadState::Down, self.partly_down, ["is partly down", "are partly down"]),
-            (WorkloadState::Reduced, self.served_elsewhere, ["is served elsewhere", "are served elsewhere"]),
+            (
+                WorkloadState::Reduced,
+                self.served_elsewhere - self.replaced,
+                ["is served elsewhere", "are served elsewhere"],
+            ),
+            (
+                WorkloadState::Reduced,
+                self.replaced,
+                ["is replaced by another object there", "are replaced by other objects there"],
+            ),
             (WorkloadState::Reduced, self.still_served, still_served),
         ];
         let mut clauses = Vec::new();
@@ -169,6 +184,9 @@ impl Impact {
         clauses
     }
 }
+
+/// The most clusters whose own start an outage names.
+const MAX_STARTS: usize = 3;
 
 /// Stands for the effects of an outage that has none.
 pub(crate) const NO_EFFECT: &str = "no known workload is affected";
@@ -196,18 +214,17 @@ pub(crate) fn of_clusters(
     namespace: Option<&str>,
     now: Timestamp,
 ) -> Vec<Impact> {
-    let mut by_place = SortedMap::<&str, Vec<(Timestamp, &ClusterName)>>::new();
+    let mut by_place = SortedMap::<&str, Vec<_>>::new();
     for (name, cluster) in health.clusters.iter().filter(|(_, cluster)| cluster.phase != ClusterPhase::Cordoned) {
         if let Some(since) = cluster.unready_since {
-            by_place.entry(cluster.region.as_deref().unwrap_or(name)).or_default().push((since, name));
+            by_place.entry(cluster.region.as_deref().unwrap_or(name)).or_default().push((since, (name, since)));
         }
     }
     let mut outages = Vec::new();
     let mut outage_of = SortedMap::new();
     for (since, clusters) in by_place.into_values().flat_map(group_by_start) {
-        outage_of.extend(clusters.iter().map(|name| (*name, outages.len())));
-        let clusters = clusters.into_iter().cloned().collect_btree();
-        outages.push(Outage::new(since, clusters));
+        outage_of.extend(clusters.iter().map(|(name, _)| (*name, outages.len())));
+        outages.push(Outage::new(since, clusters.into_iter().map(|(name, since)| (name.clone(), since)).collect()));
     }
     if outages.is_empty() {
         return Vec::new();
@@ -242,11 +259,7 @@ fn of_workloads(
     let mut by_fault = SortedMap::<Fault<'_>, Vec<_>>::new();
     for (key, record) in affected_records(health, namespace) {
         // If the settings accept a record's warning, its severity is `Info`, and it is not reported as an outage.
-        let problem = problems.get(key);
-        let severity = problem.map_or(Severity::Warning, |problem| problem.severity);
-        if severity == Severity::Info {
-            continue;
-        }
+        let severity_of = |key| problems.get(key).map_or(Severity::Warning, |problem| problem.severity);
         let is_outage = |fault: PoolState| match fault {
             // The outage of the cluster counts these pools.
             fault if fault.is_cluster_outage() => false,
@@ -257,38 +270,50 @@ fn of_workloads(
             _ => true,
         };
         for (pool, fault) in record.failing_pools().filter(|(_, fault)| is_outage(*fault)) {
-            by_fault
-                .entry(Fault::OfPools(fault.brief()))
-                .or_default()
-                .push((pool.since, (key, record, severity, Some(pool))));
+            let severity = severity_of(blamed(key, record, Some(pool)));
+            if severity != Severity::Info {
+                let failures = by_fault.entry(Fault::OfPools(fault.brief())).or_default();
+                failures.push((pool.since, (key, record, severity, Some(pool))));
+            }
         }
-        if record.state == WorkloadState::Down && record.failing_pools().next().is_none() {
-            let message = problem.map_or("no cluster has a usable target", |problem| &problem.message);
+        let severity = severity_of(key);
+        if record.state == WorkloadState::Down && record.failing_pools().next().is_none() && severity != Severity::Info
+        {
+            let message = problems.get(key).map_or("no cluster has a usable target", |problem| &problem.message);
             by_fault.entry(Fault::OfRecord(message)).or_default().push((record.since, (key, record, severity, None)));
         }
     }
     let mut impacts = Vec::new();
     for (fault, failures) in by_fault {
         for (since, failures) in group_by_start(failures) {
-            let mut outage = Outage::new(since, BTreeSet::new());
+            let mut outage = Outage::new(since, SortedMap::new());
             for (key, record, severity, pool) in failures {
                 outage.add(key, record, pool, unpublished);
-                outage.clusters.extend(pool.map(|pool| pool.health.id.cluster.clone()));
+                if let Some(pool) = pool {
+                    outage.starts.entry(pool.health.id.cluster.clone()).or_insert(pool.since);
+                }
                 if record.state == WorkloadState::Down {
                     outage.severity = outage.severity.min(severity);
                 }
             }
             let what = match fault {
                 Fault::OfPools(wording) => {
-                    let place = place(&outage.clusters, health.region_of(&outage.clusters).as_deref());
-                    wording.about_all(&place, outage.clusters.len())
+                    let clusters = outage.clusters();
+                    wording.about_all(&place(&clusters, health.region_of(&clusters).as_deref()), clusters.len())
                 }
                 Fault::OfRecord(message) => message.to_owned(),
             };
-            impacts.push(outage.into_impact(format!("{what} since {}", clock_time(since, now))));
+            let cause = format!("{what} {}", outage.since(None, now));
+            impacts.push(outage.into_impact(cause));
         }
     }
     sorted(impacts)
+}
+
+/// Returns the record that has failed. While a host name is served, that is the object behind the failing record set.
+fn blamed<'a>(key: &'a RecordId, record: &TrackedRecord, pool: Option<&'a TrackedPool>) -> &'a RecordId {
+    let object = pool.and_then(|pool| pool.health.object.as_deref());
+    if record.state == WorkloadState::Down { key } else { object.unwrap_or(key) }
 }
 
 fn affected_records<'a>(
@@ -337,11 +362,28 @@ fn sorted(mut impacts: Vec<Impact>) -> Vec<Impact> {
 }
 
 impl Outage {
-    fn new(since: Timestamp, clusters: BTreeSet<ClusterName>) -> Self {
-        Self { since, severity: Severity::Warning, clusters, workloads: HashMap::new(), is_uncertain: false }
+    fn new(since: Timestamp, starts: SortedMap<ClusterName, Timestamp>) -> Self {
+        Self { since, severity: Severity::Warning, starts, workloads: HashMap::new(), is_uncertain: false }
+    }
+
+    fn clusters(&self) -> BTreeSet<ClusterName> {
+        self.starts.keys().cloned().collect_btree()
+    }
+
+    /// Says when it began. A `remark`, and the clusters that failed later, follow in parentheses.
+    fn since(&self, remark: Option<String>, now: Timestamp) -> String {
+        let mut later = self.starts.iter().filter(|(_, start)| **start >= self.since.plus_seconds(1));
+        let mut remarks = Vec::from_iter(remark);
+        remarks.extend(
+            later.by_ref().take(MAX_STARTS).map(|(name, start)| format!("{name} since {}", clock_time(*start, now))),
+        );
+        remarks.extend(later.next().map(|_| "others later too".to_owned()));
+        let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join("; ")) };
+        format!("since {}{remarks}", clock_time(self.since, now))
     }
 
     fn add(&mut self, key: &RecordId, record: &TrackedRecord, pool: Option<&TrackedPool>, unpublished: &Unpublished) {
+        let cluster = pool.map(|pool| &pool.health.id.cluster);
         let effect = match record.state {
             WorkloadState::Down if record.is_partly_down() => Effect::PartlyDown,
             WorkloadState::Down => Effect::Down,
@@ -350,33 +392,36 @@ impl Outage {
                 self.is_uncertain |= unpublished.is_uncertain;
                 Effect::StillServed
             }
+            _ if record.usages().any(|other| other.is_served() && Some(&other.id.cluster) == cluster) => {
+                Effect::Replaced
+            }
             _ => Effect::ServedElsewhere,
         };
-        let worst = self.workloads.entry(key.without_host()).or_insert(effect);
+        let worst = self.workloads.entry(blamed(key, record, pool).without_host()).or_insert(effect);
         *worst = effect.min(*worst);
     }
 
     /// Describes unready clusters. Several that make up a whole region are named by that region.
     fn of_clusters(mut self, health: &Health, now: Timestamp) -> Impact {
         let is_withdrawn = |name| health.clusters.get(name).is_some_and(|one| one.phase.is_withdrawn());
-        let is_down = self.clusters.iter().any(is_withdrawn);
+        let clusters = self.clusters();
+        let is_down = clusters.iter().any(is_withdrawn);
         if is_down || self.workloads.values().any(|effect| matches!(effect, Effect::Down | Effect::PartlyDown)) {
             self.severity = Severity::Error;
         }
         let state = if is_down { "down" } else { "not ready" };
-        let since = clock_time(self.since, now);
-        let count = self.clusters.len();
+        let count = clusters.len();
         let size_of = |region: &Arc<str>| {
             let is_member = |one: &&ClusterHealth| one.region.as_ref() == Some(region);
             health.clusters.values().filter(is_member).count()
         };
-        let cause = match health.region_of(&self.clusters) {
+        let cause = match health.region_of(&clusters) {
             Some(region) if count > 1 && count == size_of(&region) => {
-                format!("{region} is {state} since {since} ({count} clusters)")
+                format!("{region} is {state} {}", self.since(Some(format!("{count} clusters")), now))
             }
             region => {
-                let place = place(&self.clusters, region.as_deref());
-                format!("{place} {} {state} since {since}", verb(count, ["is", "are"]))
+                let place = place(&clusters, region.as_deref());
+                format!("{place} {} {state} {}", verb(count, ["is", "are"]), self.since(None, now))
             }
         };
         self.into_impact(cause)
@@ -389,10 +434,11 @@ impl Outage {
             severity: self.severity,
             message: String::new(),
             since: self.since,
-            clusters: self.clusters.iter().map(ToString::to_string).collect(),
+            clusters: self.starts.keys().map(ToString::to_string).collect(),
             down: count(Effect::Down) + count(Effect::PartlyDown),
             partly_down: count(Effect::PartlyDown),
-            served_elsewhere: count(Effect::ServedElsewhere),
+            served_elsewhere: count(Effect::ServedElsewhere) + count(Effect::Replaced),
+            replaced: count(Effect::Replaced),
             still_served: count(Effect::StillServed),
             cause,
             is_uncertain: self.is_uncertain,

@@ -58,7 +58,10 @@ fn status_begins_with_the_outage_and_names_lists_what_it_counts() {
     assert!(status.contains("\n3 workloads: 1 down, 2 failed over or reduced, 0 healthy, 0 unknown\n"), "{status}");
     until_watched("1 workload is down");
     let all = ask(&program, "status --all").expect_code(1).stdout;
-    assert!(all.contains("`, which also removes it from 1 workload without another healthy cluster"), "{all}");
+    assert!(
+        all.contains("`, which also removes it from 1 workload whose clients have no other healthy cluster"),
+        "{all}"
+    );
     assert!(all.contains("ohio-2 is unreachable") && !all.contains("likewise"), "{all}");
     assert!(without_times(&ask(&program, "status -n shop").stdout).starts_with(OUTAGE));
     assert!(ask(&program, "status -n blog").expect_code(0).stdout.starts_with("namespace blog has no names"));
@@ -257,9 +260,10 @@ fn a_drain_hides_no_outage_and_a_cordon_is_named_as_a_cause() {
     let program = start(&federation, &scratch);
     ask(&program, "cordon ohio-1").expect_code(0);
     until_prints(&program, "status", "ohio-1 is cordoned since 10:02:11 UTC: shop/checkout is down\n3 work");
-    until_prints(&program, "history --cluster ohio-1", "2 workloads failed over from ohio-1\tthe cluster is cordoned");
+    until_prints(&program, "history --cluster ohio-1", "shop/checkout went down in ohio-1\tthe cluster is cordoned");
     ask(&program, "uncordon ohio-1").expect_code(0);
-    until_prints(&program, "history", "2 workloads returned to ohio-1");
+    let history = until_prints(&program, "history", "shop/checkout is served again by ohio-1");
+    assert!(!history.contains("failed over") && !history.contains("returned"), "{history}");
 
     set_ohio_ready(&federation, false);
     until_prints(&program, "status", OUTAGE);

@@ -117,8 +117,9 @@ impl Health {
             keys.extend(commit.updates.iter().flat_map(|update| &update.records).cloned());
         }
         for key in keys {
-            let failed_at = restored.and_then(|restored| restored.start_of_record(&key)).unwrap_or(now);
             let health = inspector.health_of(&key);
+            let objects = health.iter().flat_map(|health| &health.pools).filter_map(|pool| pool.object.as_deref());
+            let failed_at = objects.chain([&key]).find_map(|key| restored?.start_of_record(key)).unwrap_or(now);
             self.set(key, health, failed_at, now, &mut changes);
         }
         changes
@@ -224,6 +225,10 @@ impl TrackedRecord {
         Self { state, since: failed_at, pools, unserved_locations, known_since: now, changes: Vec::new() }
     }
 
+    pub(crate) fn usages(&self) -> impl Iterator<Item = &PoolUsage> {
+        self.pools.iter().map(|pool| &pool.health)
+    }
+
     pub(crate) fn has_pool(&self, name: &str) -> bool {
         self.pools.iter().any(|pool| *pool.health.id.cluster == *name)
     }
@@ -246,7 +251,7 @@ impl TrackedRecord {
         let left = self
             .failing_pools()
             .filter(|(pool, fault)| !pool.health.is_served() && *fault != PoolState::PrivateAddresses);
-        let active = RecordUsage::active_rank(self.pools.iter().map(|pool| &pool.health));
+        let active = RecordUsage::active_rank(self.usages());
         // A standby leaves only the names of its region and availability zones, when its fault begins.
         left.map(
             |(pool, _)| if active.is_none_or(|active| pool.health.rank <= active) { pool.moved_at } else { pool.since },
@@ -262,11 +267,11 @@ impl TrackedRecord {
     fn has(&self, health: &RecordHealth) -> bool {
         self.state == health.state
             && self.unserved_locations == health.unserved_locations
-            && self.pools.iter().map(|pool| &pool.health).eq(&health.pools)
+            && self.usages().eq(&health.pools)
     }
 
     fn health(&self) -> RecordHealth {
-        let pools = self.pools.iter().map(|pool| pool.health.clone()).collect();
+        let pools = self.usages().cloned().collect();
         RecordHealth { state: self.state, pools, unserved_locations: self.unserved_locations.clone() }
     }
 

@@ -80,7 +80,8 @@ pub(super) struct Entry {
     /// Identifies a drain, a hold, a pin or a problem, so that its end can be recognized after a restart.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) subject: String,
-    /// Empty for entries about members and workloads, which are summarized when they are read.
+    /// Entries about members and workloads are summarized when they are read. For a failover, this names the standbys
+    /// that took over, if they are the same for all its records.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) summary: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -165,11 +166,21 @@ impl Entry {
     }
 
     pub(super) fn has_cause_of(&self, other: &Self) -> bool {
-        self.kind == other.kind && self.cause == other.cause && self.region == other.region && self.unlisted.is_none()
+        // An entry has one time for all its members.
+        let is_about_members = matches!(self.kind, EntryKind::MemberLost | EntryKind::MemberReturned);
+        let is_later = is_about_members && other.at >= self.at.plus_seconds(1);
+        !is_later
+            && self.kind == other.kind
+            && self.cause == other.cause
+            && self.region == other.region
+            && self.unlisted.is_none()
     }
 
     pub(super) fn absorb(&mut self, other: Self) {
         self.until = other.until;
+        if self.summary != other.summary {
+            self.summary.clear();
+        }
         self.clusters.extend(other.clusters);
         self.namespaces.extend(other.namespaces);
         self.records.extend(other.records);

@@ -314,7 +314,8 @@ impl<'a> Filter<'a> {
         };
         let place = place(&clusters, entry.region.as_deref());
         let summary = match entry.kind {
-            EntryKind::Failover => format!("{who} failed over from {place}"),
+            EntryKind::Failover if entry.summary.is_empty() => format!("{who} failed over from {place}"),
+            EntryKind::Failover => format!("{who} failed over from {place} to {}", entry.summary),
             EntryKind::Failback => format!("{who} returned to {place}"),
             EntryKind::Down if clusters.is_empty() => format!("{who} went down"),
             EntryKind::Down => format!("{who} went down in {place}"),

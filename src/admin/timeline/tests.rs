@@ -41,6 +41,10 @@ fn record(pools: &[(&str, Option<PoolState>)]) -> RecordHealth {
     RecordHealth { state, pools: pools.iter().map(pool).collect(), unserved_locations: Vec::new() }
 }
 
+fn workloads(health: &Health, now: Timestamp) -> recorder::Workloads<'_> {
+    recorder::Workloads { health, check_error: &|_, _| None, now }
+}
+
 impl World {
     fn new() -> Self {
         let cluster = |region: &str| ClusterHealth {
@@ -56,14 +60,14 @@ impl World {
         let health = Health { clusters, ..Health::default() };
         let mut world =
             Self { health, timeline: Timeline::default(), recorder: Recorder::default(), now: Timestamp(0) };
-        world.recorder.start_with_workloads(&mut world.timeline, &world.health, world.now);
+        world.recorder.start_with_workloads(&mut world.timeline, workloads(&world.health, world.now));
         world
     }
 
     fn set(&mut self, key: RecordId, pools: &[(&str, Option<PoolState>)]) {
         let mut changes = HealthChanges::default();
         self.health.set(key, Some(record(pools)), self.now, self.now, &mut changes);
-        self.recorder.record_workloads(&mut self.timeline, &self.health, &changes.records, self.now);
+        self.recorder.record_workloads(&mut self.timeline, workloads(&self.health, self.now), &changes.records);
     }
 
     fn lose(&mut self, name: &str) {
@@ -79,7 +83,7 @@ impl World {
         let mut notes = entries.map(|(id, entry)| (format!("{NOTE_PREFIX}{id}"), json!(entry))).collect();
         self.timeline = Timeline::restore(&mut notes);
         self.recorder = Recorder::continuing(&self.timeline);
-        self.recorder.start_with_workloads(&mut self.timeline, &self.health, self.now);
+        self.recorder.start_with_workloads(&mut self.timeline, workloads(&self.health, self.now));
     }
 
     fn items(&self, filter: &Filter<'_>) -> Vec<TimelineItem> {
@@ -112,20 +116,23 @@ fn outage() -> World {
 }
 
 #[test]
-fn the_loss_of_a_region_is_one_sentence_and_three_entries() {
+fn the_loss_of_a_region_is_one_sentence_and_few_entries() {
     let world = outage();
     let impacts = impact::of_clusters(&world.health, &Unpublished::default(), None, world.now);
     let [only] = &impacts[..] else { panic!("{impacts:?}") };
     assert_eq!(
         only.message,
-        "east is down since 00:00:10 UTC (3 clusters): 2 workloads are down, 998 are served elsewhere"
+        "east is down since 00:00:10 UTC (3 clusters; b since 00:00:20 UTC; c since 00:00:30 UTC): \
+         2 workloads are down, 998 are served elsewhere"
     );
     assert_eq!(
         world.summaries(&Filter::default()),
         [
-            "3 clusters of east became unready",
+            "a became unready",
             "2 workloads went down in a and b",
-            "998 workloads failed over from 3 clusters of east"
+            "998 workloads failed over from 3 clusters of east",
+            "b became unready",
+            "c became unready",
         ]
     );
 }
@@ -145,14 +152,14 @@ fn a_cluster_that_fails_much_later_is_another_outage() {
 #[test]
 fn a_filter_counts_only_its_workloads_and_keeps_their_clusters() {
     let world = outage();
-    let lost = "3 clusters of east became unready";
+    let [a, b, c] = ["a became unready", "b became unready", "c became unready"];
     for (filter, expected) in [
         (
             Filter { namespace: Some("blog"), ..Filter::default() },
-            &[lost, "blog/1 went down in b", "499 workloads failed over from 3 clusters of east"][..],
+            &[a, "blog/1 went down in b", "499 workloads failed over from 3 clusters of east", b, c][..],
         ),
-        (Filter { name: Some(Selector::parse("shop/8")), ..Filter::default() }, &[lost, "shop/8 failed over from c"]),
-        (Filter { cluster: Some("c"), ..Filter::default() }, &[lost, "333 workloads failed over from c"]),
+        (Filter { name: Some(Selector::parse("shop/8")), ..Filter::default() }, &["shop/8 failed over from c", c]),
+        (Filter { cluster: Some("c"), ..Filter::default() }, &["333 workloads failed over from c", c]),
         (Filter { namespace: Some("other"), ..Filter::default() }, &[]),
         (Filter { since: Some(Timestamp(31_000)), ..Filter::default() }, &[]),
         (Filter { until: Some(Timestamp(9_000)), ..Filter::default() }, &[]),
@@ -180,7 +187,7 @@ fn a_flapping_workload_erases_only_the_entries_of_its_namespace() {
         world.set(key("ci", "flaky"), &[("w", (step % 2 == 1).then_some(PoolState::NoReadyEndpoint))]);
     }
     let after = world.summaries(&Filter::default());
-    assert_eq!((after.len(), &after[..3]), (MAX_ENTRIES, &before[..]));
+    assert_eq!((after.len(), &after[..before.len()]), (MAX_ENTRIES, &before[..]));
     assert!(world.timeline.complete_since > Some(Timestamp(2_000_000)), "{:?}", world.timeline.complete_since);
 }
 

@@ -29,11 +29,13 @@ pub(crate) struct Unresolved {
     /// The entry that has begun each condition, by its *subject*: the name of the cluster or drain, the checksum of the
     /// hold, the key of the problem, or the pinned workload.
     pub(super) conditions: SortedMap<(Condition, String), Entry>,
+    /// The outages of records from before the restart, until the server is ready.
     pub(super) records: SortedMap<RecordId, RecordOutage>,
 }
 
 #[derive(Debug, Clone)]
 pub(super) struct RecordOutage {
+    /// When its last pool left.
     since: Timestamp,
     pub(super) is_down: bool,
     /// The pools that have left its answers because of a fault.
@@ -66,7 +68,6 @@ impl Unresolved {
     pub(super) fn apply(&mut self, entry: &Entry) {
         use EntryKind as Kind;
         let (condition, begins) = match entry.kind {
-            Kind::Failover | Kind::Failback | Kind::Down | Kind::Recovered => return self.apply_to_records(entry),
             Kind::MemberLost | Kind::MemberReturned => (Condition::LostMember, entry.kind == Kind::MemberLost),
             Kind::CheckFailed | Kind::CheckCleared => (Condition::FailingCheck, entry.kind == Kind::CheckFailed),
             Kind::Cordon | Kind::Uncordon => (Condition::Cordon, entry.kind == Kind::Cordon),
@@ -76,7 +77,15 @@ impl Unresolved {
             Kind::Problem | Kind::ProblemEnded => (Condition::Problem, entry.kind == Kind::Problem),
             Kind::Pin | Kind::PinEnded => (Condition::Pin, entry.kind == Kind::Pin),
             Kind::Dispute | Kind::DisputeEnded => (Condition::Dispute, entry.kind == Kind::Dispute),
-            Kind::Edit | Kind::HolderChanged | Kind::Repair | Kind::Started | Kind::Other => return,
+            Kind::Failover
+            | Kind::Failback
+            | Kind::Down
+            | Kind::Recovered
+            | Kind::Edit
+            | Kind::HolderChanged
+            | Kind::Repair
+            | Kind::Started
+            | Kind::Other => return,
         };
         if entry.kind == Kind::Undrain {
             self.forget(Condition::CompleteDrain, &entry.subject);
@@ -94,11 +103,16 @@ impl Unresolved {
         }
     }
 
-    fn apply_to_records(&mut self, entry: &Entry) {
+    /// Like [`Unresolved::apply`], for an entry from before the restart.
+    pub(super) fn replay(&mut self, entry: &Entry) {
+        if !matches!(entry.kind, EntryKind::Failover | EntryKind::Failback | EntryKind::Down | EntryKind::Recovered) {
+            return self.apply(entry);
+        }
         for (key, pools) in &entry.records {
             let new = || RecordOutage { since: entry.at, is_down: false, left: BTreeSet::new() };
             let outage = self.records.entry(key.clone()).or_insert_with(new);
             if matches!(entry.kind, EntryKind::Failover | EntryKind::Down) {
+                outage.since = entry.at;
                 outage.left.extend(pools.iter().cloned());
             } else {
                 outage.left.retain(|pool| !pools.contains(pool));

@@ -41,6 +41,14 @@ impl<'a> Inspector<'a> {
         })
     }
 
+    /// Returns why a pool of a record fails its health check, if this server has probed it.
+    pub fn check_error(&self, key: &RecordId, pool: &PoolUsage) -> Option<&'a str> {
+        let address = pool.failing_address.as_deref()?;
+        let probe =
+            self.layer.records().get(key)?.traffic.as_ref()?.probes.iter().find(|probe| probe.address == *address)?;
+        Some(self.traffic.probes().result(probe)?.reason.as_str()).filter(|reason| !reason.is_empty())
+    }
+
     /// Sums each pool's share of the traffic ([`PoolUsage::parts`]) over all records that have a name.
     pub fn parts_by_pool(&self) -> SortedMap<&'a ClusterName, u64> {
         let mut sums = SortedMap::new();

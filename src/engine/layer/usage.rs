@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use mcdns_model::{
     ClusterName, RecordId,
     health::ClusterPhase,
-    traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState, Weights},
+    traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState, Removal, Weights},
 };
 
 use super::{
@@ -48,12 +48,15 @@ pub struct PoolUsage {
     pub parts: u32,
     /// Its share of the IPv6 traffic, if the record divides that differently.
     pub ipv6_parts: Option<u32>,
-    /// Whether the cluster, its endpoints or one of its addresses is down. False once a person has taken it out.
+    /// Whether the cluster, its endpoints or one of its addresses is down. A cordon hides that, and a drain hides
+    /// all but an outage of the cluster.
     pub is_down: bool,
     /// Whether only the cluster is down, and the pool passes a check.
     pub passes_check: bool,
     /// Its state, if that is a fault.
     pub fault: Option<PoolState>,
+    /// Whether that fault keeps it out of the answers, rather than a person or a preferred pool.
+    pub is_out_by_fault: bool,
     /// Whether its cluster is cordoned.
     pub is_cordoned: bool,
     /// Whether a drain applies to it, however far that has come.
@@ -67,7 +70,7 @@ pub struct PoolUsage {
     /// The record of the object behind a record set. Several objects can serve one host name.
     pub object: Option<Box<RecordId>>,
     /// One of its addresses that fails the policy's health check.
-    pub(crate) failing_address: Option<Box<IpAddr>>,
+    pub failing_address: Option<Box<IpAddr>>,
 }
 
 /// The lowest rank that has a healthy pool gets the traffic.
@@ -102,6 +105,7 @@ impl PoolUsage {
             is_down: false,
             passes_check: false,
             fault,
+            is_out_by_fault: fault.is_some(),
             is_cordoned: false,
             has_drain: false,
             can_answer: false,
@@ -188,14 +192,21 @@ impl PoolUsage {
             Backends::Blocked => !traffic.kept_pools().any(|kept| kept.is_same_as(pool)),
             _ => true,
         };
+        let fault = (state.is_fault() && !is_passive).then_some(state);
+        let is_cordoned = pool.phase == ClusterPhase::Cordoned;
+        let is_passed_over = matches!(
+            decided.removal,
+            None | Some(Removal::Drained(_) | Removal::Standby | Removal::Superseded | Removal::Weightless { .. })
+        );
         let mut usage = Self {
             id: pool.id(),
             parts: parts(percent),
             ipv6_parts: ipv6_percent.map(parts),
             is_down,
             passes_check: traffic.is_kept_by_check(index),
-            fault: (state.is_fault() && !is_passive).then_some(state),
-            is_cordoned: pool.phase == ClusterPhase::Cordoned,
+            fault,
+            is_out_by_fault: fault.is_some() && !is_cordoned && !is_passed_over,
+            is_cordoned,
             has_drain: traffic.drains.iter().any(|drain| drain.cluster == pool.name),
             can_answer: decided.is_in_levels() || decided.is_reserve(),
             rank: PoolRank { tier: pool.tier.try_into().unwrap_or(u8::MAX), is_weightless },
@@ -203,7 +214,8 @@ impl PoolUsage {
             object: None,
             failing_address: failing_address.map(Box::new),
         };
-        usage.is_down &= usage.role() != PoolRole::TakenOut;
+        usage.is_down &=
+            usage.role() != PoolRole::TakenOut || usage.problem().is_some_and(PoolState::is_cluster_outage);
         usage
     }
 }

@@ -40,7 +40,7 @@ pub(crate) struct RecordTraffic {
     policy: Option<NamespacedName>,
     /// The record's new health, if it has a policy or a pin. [`Traffic::register`] takes the value.
     tracked: Option<Box<TrackedHealth>>,
-    probes: Vec<Probe>,
+    pub(crate) probes: Vec<Probe>,
     effects: Vec<(Arc<str>, RecordEffect)>,
     /// The Services whose endpoints count for an IngressDNSRecord.
     pub(crate) backends: BTreeSet<NamespacedName>,

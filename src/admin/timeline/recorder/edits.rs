@@ -27,7 +27,7 @@ impl Recorder {
             let has_gained = |pool: &&PoolUsage| {
                 pool.parts > before.pools.iter().find(|one| one.id == pool.id).map_or(0, |one| one.parts)
             };
-            let gainers = record.pools.iter().map(|pool| &pool.health).filter(has_gained);
+            let gainers = record.usages().filter(has_gained);
             let mut pools: Vec<_> = gainers.map(|pool| pool.id.cluster.clone()).collect();
             pools.dedup();
             if pools.is_empty() {

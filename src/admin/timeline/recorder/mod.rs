@@ -11,9 +11,11 @@ mod repairs;
 mod workloads;
 
 use mcdns_dns::OwnerName;
+use mcdns_engine::PoolUsage;
 use mcdns_model::{RecordId, Timestamp, collections::SortedMap};
 use mcdns_runtime::{Commit, State, TOGETHER_MILLIS};
 
+pub(super) use self::workloads::Workloads;
 use super::{
     Timeline,
     entry::{Entry, EntryKind},
@@ -41,6 +43,7 @@ pub(crate) struct Recorder {
     /// False until the server is ready. Before that, it does not know the health of the workloads.
     has_started: bool,
     unresolved: Unresolved,
+    outages: SortedMap<RecordId, workloads::Outage>,
     /// The ID and the time of the last entry about each record or member, while later entries may still be merged.
     last_entries: SortedMap<Subject, (u64, Timestamp)>,
     /// The ID of the last entry from before the restart. Nothing is merged into it or into earlier ones.
@@ -73,7 +76,7 @@ impl Recorder {
     pub(crate) fn continuing(timeline: &Timeline) -> Self {
         let mut recorder = Self { last_restored: timeline.entries.keys().next_back().copied(), ..Self::default() };
         for entry in timeline.entries.values() {
-            recorder.unresolved.apply(entry);
+            recorder.unresolved.replay(entry);
         }
         recorder
     }
@@ -96,16 +99,19 @@ impl Recorder {
 
     pub(crate) fn record(&mut self, timeline: &mut Timeline, observed: &Observed<'_>, changes: &HealthChanges) {
         let Observed { admin, commit, health, now, .. } = *observed;
+        let inspector = observed.state.engine().inspect();
+        let check_error = &|key: &RecordId, pool: &PoolUsage| inspector.check_error(key, pool).map(str::to_owned);
+        let workloads = Workloads { health, check_error, now };
         self.actions.retain(|action| now.0 - action.at.0 <= ACTION_MILLIS);
         if self.has_started {
             self.record_installation(timeline, observed, changes.has_read_clusters);
             self.record_edits(timeline, observed, &changes.records);
             self.record_holders(timeline, observed);
-            self.record_workloads(timeline, health, &changes.records, now);
+            self.record_workloads(timeline, workloads, &changes.records);
         } else if crate::readiness::of(admin).is_ready {
             timeline.push(Entry { summary: "this server started".to_owned(), ..Entry::new(EntryKind::Started, now) });
             self.record_installation(timeline, observed, true);
-            self.start_with_workloads(timeline, health, now);
+            self.start_with_workloads(timeline, workloads);
         }
         if commit.review {
             self.last_entries.retain(|_, (_, at)| now.0 - at.0 <= TOGETHER_MILLIS);

@@ -1,22 +1,48 @@
-//! Adds timeline entries when workloads fail over, fail back, go down and recover.
+//! Adds timeline entries when workloads fail over, fail back, go down and recover. Each follows from the difference
+//! between two successive states of a record.
+
+use std::collections::BTreeSet;
 
 use mcdns_engine::{PoolUsage, RecordHealth, RecordUsage, WorkloadState};
-use mcdns_model::{ClusterName, RecordId, Timestamp, collections::CollectBTree as _, traffic::PoolState};
+use mcdns_model::{
+    ClusterName, RecordId, Timestamp,
+    collections::{CollectBTree as _, SortedMap},
+    traffic::{PoolId, PoolState},
+};
 
 use super::{Recorder, Subject};
 use crate::{
     monitor::health::{Health, TrackedRecord},
+    text::place,
     timeline::{
         Timeline,
         entry::{Entry, EntryKind},
     },
 };
 
-/// A change of one record.
-struct Transition {
-    kind: EntryKind,
-    cause: String,
-    pools: Vec<ClusterName>,
+/// The state after a change.
+#[derive(Clone, Copy)]
+pub(in crate::timeline) struct Workloads<'a> {
+    pub(in crate::timeline) health: &'a Health,
+    /// Returns why a pool of a record fails its health check.
+    pub(in crate::timeline) check_error: &'a dyn Fn(&RecordId, &PoolUsage) -> Option<String>,
+    pub(in crate::timeline) now: Timestamp,
+}
+
+/// What has begun for a record, and needs an entry when it ends.
+#[derive(Debug, Default)]
+pub(super) struct Outage {
+    is_down: bool,
+    /// The pools that a fault has removed. One that is healthy again but not needed is an ordinary standby.
+    left: BTreeSet<PoolId>,
+}
+
+/// The pools whose part in the answers has changed.
+#[derive(Default)]
+struct Moves<'a> {
+    failed: Vec<&'a PoolUsage>,
+    returned: Vec<&'a PoolUsage>,
+    entered: BTreeSet<ClusterName>,
 }
 
 impl Recorder {
@@ -24,16 +50,14 @@ impl Recorder {
     pub(in crate::timeline) fn record_workloads(
         &mut self,
         timeline: &mut Timeline,
-        health: &Health,
+        workloads: Workloads<'_>,
         changes: &[(RecordId, Option<RecordHealth>)],
-        now: Timestamp,
     ) {
         for (key, before) in changes {
-            match (health.records.get(key), before) {
-                (Some(record), Some(before)) => self.record_workload(timeline, health, (key, record), before, now),
-                (None, _) => drop(self.unresolved.records.remove(key)),
-                // A new workload has had no traffic that could move.
-                (Some(_), None) => {}
+            let outage = self.outages.remove(key).unwrap_or_default();
+            // A new workload has had no traffic that could move.
+            if let Some((record, before)) = workloads.health.records.get(key).zip(before.as_ref()) {
+                self.record_workload(timeline, workloads, (key, record), before, outage);
             }
         }
     }
@@ -41,24 +65,34 @@ impl Recorder {
     /// Adds entries for the differences between the timeline and the health at start-up, and marks the recorder as
     /// started.
     ///
-    /// The previous health is unknown, so each record is taken to have been healthy, with its preferred pools in the
-    /// answers.
-    pub(in crate::timeline) fn start_with_workloads(
-        &mut self,
-        timeline: &mut Timeline,
-        health: &Health,
-        now: Timestamp,
-    ) {
-        self.unresolved.records.retain(|key, _| health.records.contains_key(key));
-        for (key, record) in &health.records {
-            let active = RecordUsage::active_rank(record.pools.iter().map(|pool| &pool.health));
-            let pools = record.pools.iter().map(|pool| {
-                let is_preferred = active.is_none_or(|active| pool.health.rank <= active);
-                PoolUsage { parts: is_preferred.into(), ..pool.health.clone() }
-            });
-            let before =
-                RecordHealth { state: WorkloadState::Healthy, pools: pools.collect(), unserved_locations: Vec::new() };
-            self.record_workload(timeline, health, (key, record), &before, now);
+    /// The previous health is unknown, so each record is taken to have had its preferred pools in the answers, except
+    /// those that the timeline says have left.
+    pub(in crate::timeline) fn start_with_workloads(&mut self, timeline: &mut Timeline, workloads: Workloads<'_>) {
+        let restored = std::mem::take(&mut self.unresolved.records);
+        for (key, record) in &workloads.health.records {
+            let active = RecordUsage::active_rank(record.usages());
+            let is_listed =
+                |key, pool: &PoolUsage| restored.get(key).is_some_and(|outage| outage.left.contains(&pool.id.cluster));
+            let mut outage =
+                Outage { is_down: restored.get(key).is_some_and(|outage| outage.is_down), ..Outage::default() };
+            let mut pools = Vec::new();
+            for pool in record.usages() {
+                // A standby that has recovered gets no entry, so the timeline may still list one that is in use.
+                let stands_in = record.usages().any(|other| other.is_out_by_fault && other.rank < pool.rank);
+                let has_left = if pool.is_served() {
+                    is_listed(pool.object.as_deref().unwrap_or(key), pool) && !stands_in
+                } else {
+                    is_listed(pool.object.as_deref().unwrap_or(key), pool) || is_listed(key, pool)
+                };
+                outage.left.extend(has_left.then(|| pool.id.clone()));
+                let was_served = !has_left && active.is_none_or(|active| pool.rank <= active);
+                let mut earlier = pool.clone();
+                earlier.parts = (was_served && !(pool.is_served() && stands_in)).into();
+                earlier.ipv6_parts = None;
+                pools.push(earlier);
+            }
+            let before = RecordHealth { state: WorkloadState::Healthy, pools, unserved_locations: Vec::new() };
+            self.record_workload(timeline, workloads, (key, record), &before, outage);
         }
         self.has_started = true;
     }
@@ -66,87 +100,120 @@ impl Recorder {
     fn record_workload(
         &mut self,
         timeline: &mut Timeline,
-        health: &Health,
+        workloads: Workloads<'_>,
         (key, record): (&RecordId, &TrackedRecord),
         before: &RecordHealth,
-        now: Timestamp,
+        mut outage: Outage,
     ) {
-        for Transition { kind, cause, mut pools } in self.transitions(key, record, before) {
-            pools.dedup();
-            let entry = Entry {
-                cause,
-                region: health.region_of(&pools),
-                clusters: pools.iter().cloned().collect_btree(),
-                namespaces: [key.name.namespace.clone()].into(),
-                records: vec![(key.clone(), pools)],
-                ..Entry::new(kind, now)
-            };
-            self.add_to_similar(timeline, Subject::Record(key.clone()), entry);
-        }
-    }
-
-    fn transitions(&self, key: &RecordId, record: &TrackedRecord, before: &RecordHealth) -> Vec<Transition> {
-        let outage = self.unresolved.records.get(key);
-        let is_reported_down = outage.is_some_and(|outage| outage.is_down);
-        let has_left = |pool: &PoolUsage| outage.is_some_and(|outage| outage.left.contains(&pool.id.cluster));
         let earlier = |pool: &PoolUsage| before.pools.iter().find(|other| other.id == pool.id);
-        let was_served = |pool: &PoolUsage| earlier(pool).is_some_and(|earlier| earlier.is_served());
-        let pools = || record.pools.iter().map(|pool| &pool.health);
-        // The timeline knows only which clusters have left. For one of several record sets, the previous health decides.
-        let is_tracked_set = |pool: &PoolUsage| pool.id.set.is_some() && self.has_started;
-        let is_out = |pool: &PoolUsage| pool.problem().is_some() && !pool.is_served();
-        let is_reported = |pool: &PoolUsage| has_left(pool) && !is_tracked_set(pool);
-        let failed = || pools().filter(|pool| pool.problem().is_some() && was_served(pool) && !is_reported(pool));
-        let has_returned = |pool: &PoolUsage| {
-            let has_failed_set = pools().any(|other| other.id.cluster == pool.id.cluster && is_out(other));
-            let was_out = is_tracked_set(pool) && earlier(pool).is_some_and(is_out);
-            pool.is_served() && has_left(pool) && (was_out || !has_failed_set)
-        };
+        let was_served = |pool: &PoolUsage| earlier(pool).is_some_and(PoolUsage::is_served);
+        let moves = outage.follow(record, was_served);
         // A new workload is down until its first Pod is ready, which is no outage.
-        let had_traffic = before.state != WorkloadState::Down && before.pools.iter().any(|pool| pool.is_served());
+        let had_traffic = before.state != WorkloadState::Down && before.pools.iter().any(PoolUsage::is_served);
+        let mut entries = Vec::new();
         match record.state {
-            WorkloadState::Unknown => Vec::new(),
-            WorkloadState::Down if is_reported_down || !had_traffic => Vec::new(),
+            WorkloadState::Unknown => {}
+            WorkloadState::Down if outage.is_down || !had_traffic => {}
             WorkloadState::Down => {
-                let mut down = failure(EntryKind::Down, failed());
+                let failed: Vec<_> =
+                    record.usages().filter(|pool| pool.problem().is_some() && was_served(pool)).collect();
+                let mut cause = workloads.cause(key, &failed);
                 if record.is_partly_down() {
-                    down.cause =
-                        format!("{}, for the clients in {}", down.cause, record.unserved_locations.join(" and "));
+                    cause = format!("{cause}, for the clients in {}", record.unserved_locations.join(" and "));
                 }
-                vec![down]
+                entries.push(Entry { cause, ..workloads.entry(EntryKind::Down, key, &failed) });
+                outage.is_down = true;
             }
-            _ if is_reported_down => {
-                let serving = pools().filter(|pool| pool.is_served()).map(|pool| pool.id.cluster.clone());
-                vec![Transition { kind: EntryKind::Recovered, cause: String::new(), pools: serving.collect() }]
+            _ if outage.is_down => {
+                let serving: Vec<_> = record.usages().filter(|pool| pool.is_served()).collect();
+                entries.push(workloads.entry(EntryKind::Recovered, key, &serving));
+                outage.is_down = false;
             }
             _ => {
-                let returned: Vec<_> = pools().filter(|pool| has_returned(pool)).collect();
-                let was_pinned = |pool: &&PoolUsage| {
-                    earlier(pool).is_some_and(|one| one.problem() == Some(PoolState::AwaitsFailback))
-                };
-                let failback = Transition {
-                    kind: EntryKind::Failback,
-                    cause: if returned.iter().any(was_pinned) {
+                for (object, pools) in by_object(key, &moves.returned) {
+                    let mut faults = pools.iter().filter_map(|pool| earlier(pool)?.fault);
+                    let cause = if faults.any(|fault| fault == PoolState::AwaitsFailback) {
                         "the wait for a manual failback has ended".to_owned()
                     } else {
-                        name_sets(&returned).unwrap_or_default()
-                    },
-                    pools: returned.iter().map(|pool| pool.id.cluster.clone()).collect(),
-                };
-                let failover = failure(EntryKind::Failover, failed().filter(|pool| !pool.is_served()));
-                [failback, failover].into_iter().filter(|transition| !transition.pools.is_empty()).collect()
+                        name_sets(&pools).unwrap_or_default()
+                    };
+                    entries.push(Entry { cause, ..workloads.entry(EntryKind::Failback, object, &pools) });
+                }
+                for (object, pools) in by_object(key, &moves.failed) {
+                    let region = workloads.health.region_of(&moves.entered);
+                    let summary =
+                        if moves.entered.is_empty() { String::new() } else { place(&moves.entered, region.as_deref()) };
+                    let cause = workloads.cause(key, &pools);
+                    entries.push(Entry { summary, cause, ..workloads.entry(EntryKind::Failover, object, &pools) });
+                }
             }
+        }
+        for entry in entries {
+            self.add_to_similar(timeline, Subject::Record(key.clone()), entry);
+        }
+        if outage.is_down || !outage.left.is_empty() {
+            self.outages.insert(key.clone(), outage);
         }
     }
 }
 
-/// The loss of these pools. The worst of their faults is its cause.
-fn failure<'a>(kind: EntryKind, pools: impl Iterator<Item = &'a PoolUsage>) -> Transition {
-    let pools: Vec<_> = pools.collect();
-    let worst = pools.iter().filter_map(|pool| pool.problem()).min();
-    let mut cause = worst.map_or_else(|| "no cluster has a usable target".to_owned(), |fault| fault.brief().alone());
-    cause.extend(name_sets(&pools).map(|sets| format!(" ({sets})")));
-    Transition { kind, cause, pools: pools.into_iter().map(|pool| pool.id.cluster.clone()).collect() }
+impl Outage {
+    /// Updates the pools that have left, and returns those that have moved.
+    fn follow<'a>(&mut self, record: &'a TrackedRecord, was_served: impl Fn(&PoolUsage) -> bool) -> Moves<'a> {
+        let mut moves = Moves::default();
+        for pool in record.usages() {
+            match (was_served(pool), pool.is_served()) {
+                (true, false) if pool.is_out_by_fault => {
+                    self.left.insert(pool.id.clone());
+                    moves.failed.push(pool);
+                }
+                (false, true) => {
+                    moves.entered.insert(pool.id.cluster.clone());
+                    moves.returned.extend(self.left.remove(&pool.id).then_some(pool));
+                }
+                (false, false) if pool.can_answer && pool.fault.is_none() => {
+                    self.left.remove(&pool.id);
+                }
+                _ => {}
+            }
+        }
+        moves
+    }
+}
+
+impl Workloads<'_> {
+    fn entry(&self, kind: EntryKind, key: &RecordId, pools: &[&PoolUsage]) -> Entry {
+        let clusters: BTreeSet<_> = pools.iter().map(|pool| pool.id.cluster.clone()).collect_btree();
+        Entry {
+            region: self.health.region_of(&clusters),
+            namespaces: [key.name.namespace.clone()].into(),
+            records: vec![(key.clone(), clusters.iter().cloned().collect())],
+            clusters,
+            ..Entry::new(kind, self.now)
+        }
+    }
+
+    /// Words the worst fault of the pools that a record has lost.
+    fn cause(&self, key: &RecordId, pools: &[&PoolUsage]) -> String {
+        let fault_of = |pool: &PoolUsage| pool.problem().or(pool.fault);
+        let worst = pools.iter().filter_map(|pool| Some((fault_of(pool)?, *pool))).min_by_key(|(fault, _)| *fault);
+        let Some((fault, pool)) = worst else { return "no cluster has a usable target".to_owned() };
+        let mut cause = fault.brief().alone();
+        if fault == PoolState::HealthCheckFailing {
+            cause.extend((self.check_error)(key, pool).map(|error| format!(": {error}")));
+        }
+        cause.extend(name_sets(pools).map(|sets| format!(" ({sets})")));
+        cause
+    }
+}
+
+/// Groups the pools of a record by the record of their object.
+fn by_object<'a>(key: &'a RecordId, pools: &[&'a PoolUsage]) -> SortedMap<&'a RecordId, Vec<&'a PoolUsage>> {
+    let mut groups = SortedMap::<_, Vec<_>>::new();
+    for pool in pools {
+        groups.entry(pool.object.as_deref().unwrap_or(key)).or_default().push(*pool);
+    }
+    groups
 }
 
 /// Names the record sets among these pools that their clusters do not identify, if there are any.
