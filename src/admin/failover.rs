@@ -4,9 +4,12 @@ use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::Engine;
 use mcdns_model::{Routing, discovery::SetClients};
 use mcdns_plan::{Content, Group, RecordSet, active_targets};
-use mcdns_publish::{Destination, NamesToPublish, Publisher, PublisherViews};
+use mcdns_publish::{Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
 
 use crate::{Admin, error::Result, publishers::Publication};
+
+/// The property that `aws-health-check-id` sets.
+const HEALTH_CHECK: &str = "aws/health-check-id";
 
 /// Adds that sentence to each publication of a workload's name that Route 53 has as mcdns wants it.
 pub(crate) async fn describe(
@@ -23,37 +26,42 @@ pub(crate) async fn describe(
         let views = admin.publisher_views.clone();
         let apex = apex.clone();
         let name = name.clone();
-        let is_automatic = admin.view(move |state| {
-            let group = records_of(state.engine(), &views, &destination, &apex, name)?;
-            Some(fails_over_by_itself(&*destination.publisher, &apex, &group))
+        let sentence = admin.view(move |state| {
+            let name = routed_name(state.engine(), &views, &destination, &apex, name)?;
+            let group = destination.publisher.translate(&name, None).ok()?.group;
+            let who = if fails_over_by_itself(&*destination.publisher, &apex, &group) {
+                "Route 53 fails the name over by itself"
+            } else {
+                "only a running mcdns fails the name over"
+            };
+            let mut sets = name.annotations.iter().flat_map(|annotations| &annotations.sets);
+            let has_own_check = sets.any(|set| set.routing.properties.contains_key(HEALTH_CHECK));
+            let check = if has_own_check { "; Route 53 also runs a health check that mcdns does not read" } else { "" };
+            Some(format!("{who}{check}"))
         });
-        let sentence = match is_automatic.await? {
-            Some(true) => "Route 53 fails the name over by itself",
-            Some(false) => "only a running mcdns fails the name over",
-            None => continue,
-        };
+        let Some(sentence) = sentence.await? else { continue };
         if !publication.message.is_empty() {
             publication.message.push_str("; ");
         }
-        publication.message.push_str(sentence);
+        publication.message.push_str(&sentence);
     }
     Ok(())
 }
 
-/// Returns the record sets that a publisher has for the name of a workload.
-fn records_of(
+/// Returns the name of a workload as a publisher gets it.
+fn routed_name(
     engine: &Engine,
     views: &PublisherViews,
     destination: &Destination,
     apex: &OwnerName,
     name: OwnerName,
-) -> Option<Group> {
+) -> Option<RoutedName> {
     let publisher = &*destination.publisher;
     let view = views.engine(engine, publisher.name())?;
     let names = NamesToPublish(&view, destination.empty_levels, views.omitted(publisher.name()));
     let mut name = names.routed(apex, Some(&[name].into()))?.pop().filter(|name| !name.wanted.targets.is_empty())?;
     name.restrict(publisher.client_router().is_some());
-    Some(publisher.translate(&name, None).ok()?.group)
+    Some(name)
 }
 
 /// Whether the provider checks each set that gets traffic, and has another set for its clients.

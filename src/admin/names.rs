@@ -58,6 +58,9 @@ pub struct NameSummary {
     /// `health` is `down`.
     #[serde(default, rename = "unservedLocations", skip_serializing_if = "Vec::is_empty")]
     pub unserved_locations: Vec<String>,
+    /// The publishers whose clients may get other shares, for example because the name is frozen or held there.
+    #[serde(default, rename = "unconfirmedAt", skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed_at: Vec<String>,
     /// The view that is shown. Absent without views.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
@@ -232,6 +235,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
     found.dedup_by_key(|(name, ..)| *name);
     let records = found.iter().filter_map(|(_, record, _)| *record);
     let workloads = records.map(|record| record.key.without_host()).collect::<HashSet<_>>().len();
+    let reports = publishers::reports(admin);
     let page = Page::of(found, query.offset, query.limit, |(name, record, view)| {
         let pools = record.map(|record| match level_in(view) {
             Some(level) if level.name == *name => level.pools(&record.summary.usage),
@@ -249,6 +253,7 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
             pools: pools.unwrap_or_default(),
             pools_by_set: if has_sets { global_pools(by_set) } else { Vec::new() },
             unserved_locations: record.map(|record| record.summary.usage.unserved_locations()).unwrap_or_default(),
+            unconfirmed_at: record.map(|_| publishers::differing(admin, &reports, name, view)).unwrap_or_default(),
             view: view.map(str::to_owned),
         }
     });

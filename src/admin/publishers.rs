@@ -92,6 +92,14 @@ pub(crate) fn summary(admin: &Admin, report: &ZoneReport) -> PublisherSummary {
     }
 }
 
+/// Returns the publishers among `reports` that lack a name of a view, or keep other records for it than mcdns wants.
+pub(crate) fn differing(admin: &Admin, reports: &[ZoneReport], name: &str, view: Option<&str>) -> Vec<String> {
+    let Ok(name) = OwnerName::parse(name) else { return Vec::new() };
+    let in_view = reports.iter().filter(|report| admin.publisher_views.of(&report.publisher) == view);
+    let differing = in_view.filter(|report| report.condition([&name]).status == "False");
+    differing.map(|report| report.publisher.clone()).collect()
+}
+
 pub(crate) fn of_name(admin: &Admin, apex: &OwnerName, name: &OwnerName) -> Vec<Publication> {
     let at = |report: &ZoneReport| {
         let mut condition = report.condition([name]);

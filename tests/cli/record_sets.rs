@@ -118,10 +118,12 @@ fn explain_says_who_fails_a_name_over() {
     stage.put("ohio-1", "blue", "52.0.0.1", ["aws-failover", "PRIMARY"]);
     stage.put("tokyo-1", "green", "52.0.0.2", ["aws-failover", "SECONDARY"]);
     let program = stage.start();
-    until_prints(&program, "explain blog.example.com", "only a running mcdns fails the name over");
+    let explained = until_prints(&program, "explain blog.example.com", "only a running mcdns fails the name over");
+    assert!(!explained.contains("mcdns does not read"), "{explained}");
 
     stage.put_with("ohio-1", "blue", "52.0.0.1", &[["aws-failover", "PRIMARY"], ["aws-health-check-id", CHECK]]);
-    until_prints(&program, "explain blog.example.com", "Route 53 fails the name over by itself");
+    let sentence = "Route 53 fails the name over by itself; Route 53 also runs a health check that mcdns does not read";
+    until_prints(&program, "explain blog.example.com", sentence);
 
     stage.set_ready("ohio-1", "blue", false);
     until_equal("only the standby is left", &vec!["green".to_owned()], || stage.identifiers());
@@ -175,14 +177,44 @@ fn a_location_without_a_healthy_set_is_an_error() {
 }
 
 #[test]
+fn the_advice_the_preview_and_the_cordon_agree_on_a_location_without_another_cluster() {
+    let stage = Stage::new();
+    stage.put("ohio-1", "www", "52.0.0.1", ["aws-geolocation-country-code", "*"]);
+    stage.put("ohio-2", "www", "52.0.0.2", ["aws-geolocation-continent-code", "AS"]);
+    let program = stage.start();
+    until_equal("both sets are published", &2, || stage.identifiers().len());
+    let warning = "is the only healthy cluster for a location or a client rule of 1 workload";
+    for (cluster, is_irreplaceable) in [("ohio-1", true), ("ohio-2", false)] {
+        let preview = ask(&program, &format!("cordon {cluster} --dry-run")).stdout;
+        assert_eq!(preview.contains("(in the default location)"), is_irreplaceable, "{preview}");
+        let done = ask(&program, &format!("cordon {cluster}")).stderr;
+        assert_eq!(done.contains(warning), is_irreplaceable, "{done}");
+        ask(&program, &format!("uncordon {cluster}")).expect_code(0);
+    }
+
+    let clusters = stage.federation.join("host/clusters.yaml");
+    let ready = std::fs::read_to_string(&clusters).unwrap();
+    replace(&clusters, &ready.replacen("status: \"True\"", "status: \"False\"", 1));
+    // The other one is `shop/checkout`, which runs only there.
+    until_prints(
+        &program,
+        "status",
+        "which also removes it from 2 workloads whose clients have no other healthy cluster",
+    );
+}
+
+#[test]
 fn a_frozen_name_is_an_error_of_its_team_and_still_fails_over() {
     let stage = Stage::new();
     stage.put("ohio-1", "blue", "52.0.0.1", ["aws-geolocation-country-code", "*"]);
     stage.put("tokyo-1", "green", "52.0.0.2", ["aws-geolocation-country-code", "JP"]);
     let program = stage.start();
     until_equal("both sets are published", &vec!["blue".to_owned(), "green".to_owned()], || stage.identifiers());
+    assert!(!ask(&program, "names -n blog").stdout.contains("unconfirmed"));
 
     stage.put("tokyo-1", "green", "52.0.0.2", ["aws-geolocation-country-code", "jp"]);
+    until_prints(&program, "names -n blog", "%; unconfirmed at aws\t");
+    until_page_has(&program, PAGE, "Unconfirmed at aws");
     let findings = until_prints(&program, "findings -n blog", "blog.example.com is frozen, and keeps its records");
     assert!(findings.contains("is `jp`; write `JP`") && !findings.contains("is skipped"), "{findings}");
     ask(&program, "status").expect_code(1);
@@ -207,5 +239,6 @@ fn a_held_takeover_is_not_called_a_deletion() {
     until_prints(&program, "findings", "1 change held");
     stage.put("ohio-1", "blue", "52.0.0.2", ["aws-weight", "1"]);
     let findings = until_prints(&program, "findings -n blog", "keep their old records at aws");
+    until_prints(&program, "names -n blog", "%; unconfirmed at aws\t");
     assert!(!findings.contains("delet"), "{findings}");
 }

@@ -63,6 +63,8 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
             button { "Show for this client" }
         }
     };
+    let reports = crate::publishers::reports(&admin);
+    let unconfirmed = crate::publishers::differing(&admin, &reports, &title, detail.view.as_deref());
     let routing = detail.routing.unwrap_or_default();
     let live = html! {
         @if let Some(state) = state {
@@ -86,7 +88,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
         @if let Some(explanation) = &detail.explanation { (verdict(explanation)) }
         div.columns {
             @if detail.views.is_empty() { (card("Answer", &answers(&detail.answers, &title))) }
-            @if !routing.shares.is_empty() { (card("Wanted and actual shares", &shares(routing.detailed_shares()))) }
+            @if !routing.shares.is_empty() { (card("Wanted and actual shares", &shares(routing.detailed_shares(), &unconfirmed))) }
         }
         @if let Some(record) = &tracked {
             div.columns {
@@ -161,7 +163,7 @@ fn answers(answers: &[Answered], name: &str) -> Markup {
     table(&["Type", "Records"], &rows)
 }
 
-fn shares(shares: &[PoolSplit]) -> Markup {
+fn shares(shares: &[PoolSplit], unconfirmed_at: &[String]) -> Markup {
     let ipv6 = |share: Option<f64>| html! { @if let Some(share) = share { span.note { "IPv6: " (percent(share)) } } };
     let rows = html! {
         @for share in shares {
@@ -175,6 +177,7 @@ fn shares(shares: &[PoolSplit]) -> Markup {
     html! {
         (table(&["Pool", "Wanted", "Actual"], &rows))
         p.note { "Wanted: if every pool were healthy, and none cordoned or drained. Actual: in this server's answers." }
+        @if !unconfirmed_at.is_empty() { p.hint { (Tone::Warn.icon()) "Unconfirmed at " (unconfirmed_at.join(", ")) ", whose clients may get other shares." } }
     }
 }
 

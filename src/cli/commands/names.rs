@@ -80,7 +80,9 @@ fn row(name: &NameSummary, output: Output) -> Vec<String> {
     });
     let describe = |pool: &PoolSummary| format!("{} {}", pool.label(), pool.describe(|share| format!("{share:.0}%")));
     let pools: Vec<String> = name.detailed_pools().iter().map(describe).collect();
-    let traffic = (!pools.is_empty()).then(|| pools.join(", "));
+    let publishers = name.unconfirmed_at.join(", ");
+    let remark = if publishers.is_empty() { String::new() } else { format!("; unconfirmed at {publishers}") };
+    let traffic = (!pools.is_empty()).then(|| pools.join(", ") + &remark);
     let cells = [Some(name.name.clone()), state, traffic, name.record.clone()];
     cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into_iter().chain(name.view.clone()).collect()
 }
