@@ -253,7 +253,7 @@ impl Subscriber for AdminServer {
         }
         self.unconverged_inputs.send_replace(state.sites().unconverged_inputs());
         self.admin.shared_index.note(commit, state);
-        self.admin.observe(commit, state);
+        self.admin.observe(commit, state, mcdns_runtime::now(), || readiness::of(&self.admin).is_ready);
         self.admin.events.note(commit);
         if !commit.initial {
             for update in &commit.updates {
@@ -266,4 +266,9 @@ impl Subscriber for AdminServer {
         self.admin.monitor().timeline.save(self.admin.runtime.status().state.as_deref(), mcdns_runtime::now());
         Box::pin(std::future::ready(()))
     }
+}
+
+#[cfg(test)]
+mod tests {
+    mod agreement;
 }

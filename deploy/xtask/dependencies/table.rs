@@ -361,7 +361,7 @@ pub(super) const RULES: &[CrateRules] = &[
             "src/state",
             "src/sites",
         ]),
-        tests_may_use: CrateSet::These(&["src/catalog"]),
+        tests_may_use: CrateSet::These(&["src/catalog", "tests/support"]),
         purpose: Purpose::Product,
         banned: &[KUBERNETES, VENDORS, PRESENTATION],
         banned_transitively: &[],

@@ -17,7 +17,7 @@ pub(crate) mod samples;
 use std::sync::{MutexGuard, PoisonError};
 
 use mcdns_model::{ObjectRef, Timestamp, check::Cause, collections::SortedMap};
-use mcdns_runtime::{Commit, Identity, Problem, State, now};
+use mcdns_runtime::{Commit, Identity, Problem, State};
 
 use self::{health::Health, samples::Samples};
 use crate::{
@@ -69,20 +69,19 @@ impl Admin {
     }
 
     /// Updates the monitor from a commit. This runs on the engine's thread.
-    pub(crate) fn observe(&self, commit: &Commit, state: &State) {
+    pub(crate) fn observe(&self, commit: &Commit, state: &State, now: Timestamp, is_ready: impl FnOnce() -> bool) {
         // The runtime is paused while a new mcdns process takes over from this one. That process continues the
         // timeline.
         if state.is_paused() {
             return;
         }
-        let now = now();
         let mut monitor = self.monitor();
         let Monitor { health, samples, timeline, recorder, .. } = &mut *monitor;
         let changes = health.update(commit, state, recorder.restored(), now);
         if commit.review || commit.initial {
             samples.add_shares(state.engine(), now);
         }
-        recorder.record(timeline, &Observed { admin: self, commit, state, health, now }, &changes);
+        recorder.record(timeline, &Observed { admin: self, commit, state, health, now }, &changes, is_ready);
         if timeline.is_save_due(commit.review, now) {
             timeline.save(self.runtime.status().state.as_deref(), now);
         }

@@ -97,8 +97,14 @@ impl Recorder {
         Some(self.actions.remove(index).actor)
     }
 
-    pub(crate) fn record(&mut self, timeline: &mut Timeline, observed: &Observed<'_>, changes: &HealthChanges) {
-        let Observed { admin, commit, health, now, .. } = *observed;
+    pub(crate) fn record(
+        &mut self,
+        timeline: &mut Timeline,
+        observed: &Observed<'_>,
+        changes: &HealthChanges,
+        is_ready: impl FnOnce() -> bool,
+    ) {
+        let Observed { commit, health, now, .. } = *observed;
         let inspector = observed.state.engine().inspect();
         let check_error = &|key: &RecordId, pool: &PoolUsage| inspector.check_error(key, pool).map(str::to_owned);
         let workloads = Workloads { health, check_error, now };
@@ -108,7 +114,7 @@ impl Recorder {
             self.record_edits(timeline, observed, &changes.records);
             self.record_holders(timeline, observed);
             self.record_workloads(timeline, workloads, &changes.records);
-        } else if crate::readiness::of(admin).is_ready {
+        } else if is_ready() {
             timeline.push(Entry { summary: "this server started".to_owned(), ..Entry::new(EntryKind::Started, now) });
             self.record_installation(timeline, observed, true);
             self.start_with_workloads(timeline, workloads);

@@ -1,0 +1,209 @@
+//! Short histories, with the words that an operator reads after them.
+
+use mcdns_dns::OwnerName;
+use mcdns_engine::{NameState, SimulatedOutcome};
+use mcdns_model::{check::Reason, traffic::WhenDown};
+use mcdns_runtime::{Audience, ProblemList};
+
+use super::{
+    model::{Action, Event, FAILBACK_DELAY, Instance, Spec, Steering, Workload},
+    oracle::{Judge, OFFICE_CLIENT},
+    server::START,
+};
+use crate::{EntryKind, impact, names, timeline::TimelineQuery, unpublished::Unpublished};
+
+const A: usize = 0;
+const B: usize = 1;
+const C: usize = 2;
+
+/// Starts a workload, and plays events, each of which the oracle checks too.
+fn after(steering: Steering, instances: &[Instance], events: &[Event]) -> Judge {
+    let mut judge = Judge::start(vec![Workload { name: "web", steering, instances: instances.to_vec() }]).unwrap();
+    for event in events {
+        judge.pass(*event).unwrap();
+    }
+    judge
+}
+
+fn two_clusters() -> [Instance; 2] {
+    [Instance::new(A, 90), Instance::new(C, 10)]
+}
+
+fn checked_tiers() -> Spec {
+    Spec { has_check: true, tiers: 1, ..Spec::default() }
+}
+
+impl Judge {
+    fn name(&self) -> OwnerName {
+        self.server.workloads[0].names().remove(0).0
+    }
+
+    /// Returns the pools of the workload as `mcdns names` lists them.
+    fn traffic(&self) -> (NameState, Vec<String>) {
+        let engine = self.server.state().engine().inspect();
+        let usage = engine.summary_of(&engine.owner_of(&self.name()).unwrap()).unwrap().usage;
+        let pools = names::global_pools(usage.pools_by_set()).into_iter();
+        let pools = pools.map(|pool| format!("{} {}", pool.label(), pool.describe(|share| format!("{share:.0}%"))));
+        (usage.state(), pools.collect())
+    }
+
+    fn reasons(&self, is_office: bool) -> Vec<String> {
+        let state = self.server.state();
+        let engine = state.engine().inspect().for_client(state.clients(), is_office.then_some(OFFICE_CLIENT));
+        let rows = engine.explain(&self.name()).record.unwrap().clusters.into_iter();
+        rows.filter(|row| !row.targets.is_empty()).map(|row| row.reason).collect()
+    }
+
+    fn moves(&self) -> Vec<String> {
+        let items = self.server.timeline(&TimelineQuery::default()).into_iter();
+        let items = items.filter(|item| matches!(item.kind, EntryKind::Failover | EntryKind::Failback));
+        items.map(|item| format!("{}: {}", item.summary, item.cause.unwrap_or_default())).collect()
+    }
+
+    fn outages(&self) -> Vec<String> {
+        let health = &self.server.admin.monitor().health;
+        let all =
+            impact::all(health, &Unpublished::default(), &ProblemList::default(), &Audience::All, self.server.now);
+        all.into_iter().map(|impact| impact.message).collect()
+    }
+}
+
+#[test]
+fn a_preview_begins_with_what_is_served_while_a_timer_runs() {
+    for event in [Event::Act(Action::Drain, A), Event::ClusterReady(A, false)] {
+        let judge = after(Steering::None, &two_clusters(), &[event, Event::Wait(24)]);
+        let global = judge.server.preview(Action::Cordon, A).names.remove(0);
+        assert_eq!([global.before.len(), global.after.len()], [2, 1], "{event:?}");
+        assert_eq!(judge.server.preview(Action::Cordon, B).names, [], "b does not have the workload");
+    }
+}
+
+#[test]
+fn a_preview_keeps_the_order_of_drains_and_the_verdicts_of_a_cordoned_cluster() {
+    let drains = [Event::Preview(Action::Drain, C), Event::Wait(400)];
+    let preview = after(Steering::None, &two_clusters(), &drains).server.preview(Action::Drain, A);
+    assert_eq!(preview.names[0].outcome, SimulatedOutcome::Kept);
+
+    let checked = Steering::Policy(Spec { has_check: true, ..Spec::default() });
+    let cordon = [Event::ClusterReady(A, false), Event::Preview(Action::Cordon, A)];
+    let preview = after(checked, &two_clusters(), &cordon).server.preview(Action::Uncordon, A);
+    assert!(preview.names[0].after.contains("a"), "it passes its check");
+}
+
+#[test]
+fn a_preview_counts_the_names_that_fall_back() {
+    let judge = after(Steering::None, &[Instance::new(A, 1)], &[]);
+    let preview = judge.server.preview(Action::Cordon, A);
+    assert_eq!(preview.names.len(), 3);
+    assert_eq!(preview.count(SimulatedOutcome::NoHealthyTarget), judge.server.workloads[0].names().len());
+}
+
+#[test]
+fn a_standby_that_once_failed_gets_no_failback_when_it_takes_over() {
+    let ready = |instance, is_ready| Event::Ready(0, instance, is_ready);
+    let events = [ready(0, false), ready(1, false), ready(0, true), ready(1, true), Event::Wait(400)];
+    let mut judge = after(Steering::Policy(checked_tiers()), &two_clusters(), &events);
+    let mut expected = judge.moves();
+    expected.push("shop/web failed over from a to c: the health check fails: connection refused".to_owned());
+    judge.pass(Event::Passes(0, 0, false)).unwrap();
+    assert_eq!(judge.moves(), expected);
+    judge.pass(Event::Restart(true)).unwrap();
+    assert_eq!(judge.moves(), expected);
+}
+
+#[test]
+fn neither_a_cordon_nor_a_restart_beside_a_lost_standby_is_a_failover() {
+    let events = [
+        Event::Act(Action::Cordon, A),
+        Event::Act(Action::Uncordon, A),
+        Event::ClusterReady(C, false),
+        Event::Wait(400),
+        Event::Restart(true),
+    ];
+    assert_eq!(after(Steering::Roles, &two_clusters(), &events).moves(), [""; 0]);
+}
+
+#[test]
+fn clusters_that_fail_seconds_apart_have_their_own_times() {
+    let instances = [A, B, C].map(|cluster| Instance::new(cluster, 1));
+    let judge =
+        after(Steering::None, &instances, &[Event::Ready(0, 0, false), Event::Wait(24), Event::Ready(0, 2, false)]);
+    assert_eq!(
+        judge.outages(),
+        ["no endpoint is ready in a and c since 08:00:02 UTC (c since 08:00:26 UTC): shop/web is served elsewhere"]
+    );
+}
+
+#[test]
+fn each_address_family_has_its_own_shares() {
+    let weighted = Steering::Policy(Spec { has_weights: true, ..Spec::default() });
+    let [large, small] = two_clusters();
+    let dual = |instance| Instance { has_ipv6: true, ..instance };
+    assert_eq!(after(weighted, &[large, dual(small)], &[]).traffic().1, ["a 90% (IPv6 0%)", "c 10% (IPv6 100%)"]);
+    assert_eq!(after(weighted, &[dual(large), dual(small)], &[]).traffic().1, ["a 90%", "c 10%"]);
+}
+
+#[test]
+fn a_failing_canary_is_blamed_instead_of_its_stable_service() {
+    let instances = [Instance::new(A, 90), Instance { is_canary: true, ..Instance::new(A, 10) }];
+    for (failing, object) in [(0, "web"), (1, "web-canary")] {
+        let judge = after(Steering::Weights, &instances, &[Event::Ready(0, failing, false)]);
+        let [outage] = &judge.outages()[..] else { panic!("{:?}", judge.outages()) };
+        assert!(outage.ends_with(&format!(": shop/{object} is replaced by another object there")), "{outage}");
+        assert!(judge.moves()[0].starts_with(&format!("shop/{object} failed over")), "{:?}", judge.moves());
+        let problems = judge.server.state().engine().inspect().problems().into_iter();
+        let blamed = problems.filter(|finding| finding.reason == Reason::PoolDown);
+        let blamed: Vec<_> = blamed.map(|finding| finding.subject.unwrap().record().unwrap().name.name).collect();
+        assert_eq!(blamed, [object.into()]);
+    }
+}
+
+#[test]
+fn a_secondary_is_a_standby_and_its_use_is_a_failover() {
+    let mut judge = after(Steering::Roles, &two_clusters(), &[]);
+    assert!(judge.reasons(false)[1].contains("but it is the standby"), "{:?}", judge.reasons(false));
+    judge.pass(Event::Ready(0, 0, false)).unwrap();
+    assert_eq!(judge.traffic(), (NameState::FailedOver, vec!["a (failing)".to_owned(), "c 100%".to_owned()]));
+}
+
+#[test]
+fn a_standby_that_is_taken_out_is_not_failing() {
+    for action in [Action::Cordon, Action::Drain] {
+        let judge = after(Steering::Roles, &two_clusters(), &[Event::Ready(0, 1, false), Event::Act(action, C)]);
+        assert_eq!(judge.traffic(), (NameState::Healthy, vec!["a 100%".to_owned(), "c 0%".to_owned()]), "{action:?}");
+    }
+}
+
+#[test]
+fn the_table_of_clusters_has_the_reasons_for_the_client() {
+    let spec = Spec { has_check: true, rule: Some(WhenDown::Stay), ..Spec::default() };
+    let judge =
+        after(Steering::Policy(spec), &[A, B].map(|cluster| Instance::new(cluster, 1)), &[Event::Passes(0, 1, false)]);
+    let [other, selected] = &judge.reasons(true)[..] else { panic!("{:?}", judge.reasons(true)) };
+    assert!(other.contains("but rule office does not select it"), "{other}");
+    assert!(selected.contains("but it fails its health check, which is ignored"), "{selected}");
+}
+
+#[test]
+fn a_failback_delay_says_when_the_traffic_returns() {
+    let steering = Steering::Policy(Spec { delays_failback: true, ..checked_tiers() });
+    let help = |events: &[Event]| {
+        let problems = after(steering, &two_clusters(), events).server.state().engine().inspect().problems();
+        problems.into_iter().find(|finding| finding.reason == Reason::FailedOver).unwrap().help.unwrap()
+    };
+    assert!(help(&[Event::Ready(0, 0, false)]).starts_with("restore it there; "));
+    let end = START.plus_seconds(2 + i64::try_from(FAILBACK_DELAY).unwrap()).to_utc();
+    let waiting = help(&[Event::Ready(0, 0, false), Event::Ready(0, 0, true)]);
+    assert!(waiting.starts_with(&format!("nothing to do: the traffic returns at {end}; ")), "{waiting}");
+}
+
+#[test]
+fn a_lost_cluster_strands_the_clients_that_its_cordon_would_leave_without_an_answer() {
+    for (when_down, stranded) in [(WhenDown::Stay, 1), (WhenDown::Leave, 0)] {
+        let steering = Steering::Policy(Spec { rule: Some(when_down), ..Spec::default() });
+        let judge = after(steering, &[A, B].map(|cluster| Instance::new(cluster, 1)), &[Event::ClusterReady(B, false)]);
+        assert_eq!(judge.server.state().engine().inspect().workloads_of_lost_clusters()["b"].stranded, stranded);
+        let lost = judge.server.preview(Action::Cordon, B).count(SimulatedOutcome::NoHealthyTarget);
+        assert_eq!(lost.min(1), stranded);
+    }
+}
