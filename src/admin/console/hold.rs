@@ -29,12 +29,14 @@ pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
     let current = release::current_checksum(&admin, query.get("checksum"));
     let checksum = current.as_deref().unwrap_or_else(|| query.get("checksum"));
     let offset = query.offset()?;
-    let live = match release::list(&admin).await?.into_iter().find(|hold| hold.checksum == checksum) {
-        Some(hold) => html! {
+    let hold = release::list(&admin).await?.into_iter().find(|hold| hold.checksum == checksum);
+    let live = if let Some(hold) = hold {
+        html! {
             p.banner.bad { (Tone::Bad.icon()) span { (prose(&hold.message)) } }
             (effect(&admin, &hold, offset, &query).await?)
-        },
-        None => html! {
+        }
+    } else {
+        html! {
             section.card #ended {
                 h2 { "This hold has ended" }
                 p {
@@ -42,7 +44,7 @@ pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
                     a href="/ui/findings" { "See what is held now" } "."
                 }
             }
-        },
+        }
     };
     // The form is not updated, so it releases nothing that is held later.
     let route = format!("/api/v1/holds/{}/release", utf8_percent_encode(checksum, NON_ALPHANUMERIC));

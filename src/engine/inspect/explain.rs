@@ -318,13 +318,13 @@ impl Inspector<'_> {
         let key = claimant.key();
         let role = self.role(name, &key);
         let origin = self.facts.record_object(&key).and_then(|object| object.origin.clone());
+        let report = self.report(&key, Clusters::All).unwrap_or_default();
         let mut conditions = written.and_then(|written| written.get(&key)).cloned().unwrap_or_else(|| {
-            self.status_of(&key).iter().flat_map(|status| &status.conditions).map(ToString::to_string).collect()
+            self.status(&key, &report).iter().flat_map(|status| &status.conditions).map(ToString::to_string).collect()
         });
         let held = self.guard.held_conditions(&key, self.traffic.governing_policy(&key), self.layer.model());
         conditions.extend(held.iter().map(ToString::to_string));
 
-        let report = self.report(&key, Clusters::All).unwrap_or_default();
         let coverage = role.coverage(name);
         let at_name = report.at(&coverage, self.client);
         let outcome = |cluster: &ClusterResult| {

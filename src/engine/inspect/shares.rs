@@ -72,8 +72,8 @@ impl Inspector<'_> {
         let report = self.report(&key, Clusters::WithObjects)?;
         let at_name = report.at(&coverage, self.client);
         let pools: Vec<_> = at_name.candidates().filter(|answer| answer.pool.is_present()).collect();
-        let wanted = traffic_percents(&Vec::from_iter(pools.iter().map(|answer| answer.wanted)));
-        let actual = traffic_percents(&Vec::from_iter(pools.iter().map(|answer| answer.shares)));
+        let wanted = traffic_percents(&pools.iter().map(|answer| answer.wanted).collect::<Vec<_>>());
+        let actual = traffic_percents(&pools.iter().map(|answer| answer.shares).collect::<Vec<_>>());
         let mut by_set = Vec::new();
         for (answer, ((wanted, wanted_ipv6), (actual, actual_ipv6))) in pools.iter().zip(wanted.into_iter().zip(actual))
         {

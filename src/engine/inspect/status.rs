@@ -43,8 +43,12 @@ pub struct ClusterEntry {
 impl Inspector<'_> {
     /// Status of a record; none if there is no such record.
     pub fn status_of(&self, key: &RecordId) -> Option<RecordStatus> {
+        self.status(key, &self.report(key, Clusters::All)?)
+    }
+
+    /// Derives the status from a report that lists all clusters.
+    pub(super) fn status(&self, key: &RecordId, report: &WorkloadReport) -> Option<RecordStatus> {
         let workload = self.layer.model().workload(key)?;
-        let report = self.report(key, Clusters::All)?;
         let mut items: Vec<_> = report.by_cluster().map(status_items).collect();
         let mut by_view = Vec::new();
         for inspector in self.each_view().filter(|inspector| inspector.layer.is_present(key)) {
@@ -77,15 +81,15 @@ impl Inspector<'_> {
             .collect();
         let accepted = report.accepted();
         let (conflict, ready) = if self.views().is_empty() {
-            (self.conflict(key), self.ready(key, &report))
+            (self.conflict(key), self.ready(key, report))
         } else {
             let hidden = || condition("Ready", false, "NoTargets", "no view has any of its addresses".to_owned());
             let ready = true_in_any(by_view.iter().map(|[_, ready]| ready))
-                .or_else(|| Some(self.ready(key, &report)).filter(|ready| !ready.status));
+                .or_else(|| Some(self.ready(key, report)).filter(|ready| !ready.status));
             let conflict = true_in_any(by_view.iter().map(|[conflict, _]| conflict).filter(|one| one.status));
             (conflict.unwrap_or_else(no_conflict), ready.unwrap_or_else(hidden))
         };
-        let degraded = self.degraded(&report, workload, [&accepted, &conflict]);
+        let degraded = self.degraded(report, workload, [&accepted, &conflict]);
         let conditions = vec![accepted, conflict, degraded, ready];
         Some(RecordStatus { domain: report.domain().map(ToString::to_string), clusters, conditions })
     }
