@@ -30,6 +30,7 @@ mod adapters;
 mod condition;
 mod engine;
 mod facts;
+mod finding_cap;
 mod grace;
 mod guard;
 mod inspect;

@@ -125,7 +125,7 @@ fn record_owners(target: &RecordId, model: &Model, system_namespace: &Arc<str>) 
         return vec![object];
     }
     let mut owners = Vec::new();
-    for discovered in model.records_of(target).iter().filter_map(|record| model.discovered.get(record)) {
+    for discovered in model.records_of(target).filter_map(|record| model.discovered.get(&record)) {
         owners.extend(discovered.exports().map(|export| export.key.clone()));
         owners.extend(discovered.clusters.keys().map(|cluster| cluster_key(cluster, system_namespace)));
         let host = discovered.host.as_ref().and_then(|host| OwnerName::parse(host).ok());

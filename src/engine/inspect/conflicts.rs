@@ -10,23 +10,29 @@ use mcdns_model::{
 };
 
 use super::{Inspector, findings::origin_of};
-use crate::layer::{Claimant, SlotOwner, WantedContent};
+use crate::{
+    finding_cap::{FindingCap, MAX_PER_CAUSE},
+    layer::{Claimant, SlotOwner, WantedContent},
+};
 
 impl Inspector<'_> {
     /// Returns findings about names that a record claims but does not get.
     pub(super) fn conflict_findings(&self) -> Vec<Finding> {
-        let mut findings = Vec::new();
+        let mut lost = FindingCap::new(MAX_PER_CAUSE, "names that this object does not get");
         let mut contested = self.layer.claims().contested();
         contested.extend(self.layer.kept_names().cloned());
         for name in &contested {
             for loser in self.layer.claimants(name) {
-                if let Some(winner) = self.conflicting_owner(loser, name) {
-                    let key = loser.key();
-                    let origin = origin_of(self.facts.record_object(&key));
-                    findings.push(self.conflict_finding(&key, name, &winner).at_origin(origin).with_subject(&key));
+                let key = loser.key();
+                if let Some(winner) = self.conflicting_owner(loser, name)
+                    && !self.has_omitted_set(&key)
+                {
+                    let cause = (key.without_host(), self.layer.is_reserved(name));
+                    lost.add(cause, || self.about(&key, self.conflict_finding(&key, name, &winner)));
                 }
             }
         }
+        let mut findings: Vec<_> = lost.finish().map(|(_, finding)| finding).collect();
         for state in self.layer.records().values() {
             let left_out = |name: &OwnerName| {
                 let zones = self.layer.zones();

@@ -298,7 +298,15 @@ impl Inspector<'_> {
 
     /// Whether a record owns a name, or shares it with its owner.
     pub fn supplies(&self, key: &RecordId, name: &OwnerName) -> bool {
-        self.owner_of(name).into_iter().chain(self.sharers(name)).any(|other| other == *key)
+        if self.owner_of(name).as_ref() == Some(key) {
+            return true;
+        }
+        let Some(state) = self.layer.records().get(key) else { return false };
+        let globals = self.layer.context().globals_above(name);
+        let mut claims = state.claims().iter();
+        claims.any(|claim| claim.name == *name || claim.family && globals.contains(&claim.name))
+            && self.layer.is_present(key)
+            && self.conflicting_owner(&state.claimant, name).is_none()
     }
 
     /// Returns the records that share a name with its owner without a conflict.

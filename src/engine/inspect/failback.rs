@@ -229,12 +229,8 @@ impl<'a> Inspector<'a> {
         self.traffic.failbacks().workloads().iter().filter_map(|(workload, state)| {
             state.pins.orphaned_since?;
             let pin = state.pins.in_force()?;
-            let record = self
-                .layer
-                .model()
-                .records_of(workload)
-                .into_iter()
-                .rfind(|key| self.layer.records().contains_key(key))?;
+            let record =
+                self.layer.model().records_of(workload).filter(|key| self.layer.records().contains_key(key)).last()?;
             let message = format!(
                 "its TrafficPolicy is missing; pin {} allows only {} until {}, and then every cluster gets traffic",
                 pin.id,

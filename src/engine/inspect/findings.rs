@@ -13,7 +13,11 @@ use mcdns_model::{
 };
 
 use super::Inspector;
-use crate::{adapters::Workload, layer::RecordState};
+use crate::{
+    adapters::Workload,
+    finding_cap::{FindingCap, MAX_PER_CAUSE},
+    layer::RecordState,
+};
 
 impl Inspector<'_> {
     /// Returns all findings, sorted.
@@ -21,7 +25,7 @@ impl Inspector<'_> {
         let mut findings = self.layer.zones().findings.clone();
         findings.extend(self.cluster_findings());
         findings.extend(self.placement_findings());
-        findings.extend(self.layer.records().values().flat_map(|state| self.findings_of(state, true)));
+        findings.extend(self.record_findings());
         findings.extend(self.served_findings(Self::name_findings));
         findings.extend(self.view_findings());
         findings.extend(self.missing_hostname_findings());
@@ -70,17 +74,41 @@ impl Inspector<'_> {
         findings
     }
 
+    /// Returns the findings that involve only one record. The host names of an object share one cap.
+    fn record_findings(&self) -> impl Iterator<Item = Finding> {
+        let mut findings = FindingCap::new(MAX_PER_CAUSE, "findings of this kind about this object");
+        for (key, state) in self.layer.records() {
+            for finding in &state.findings {
+                let severity = self.severity_of(state, finding);
+                let cause = (key.without_host(), finding.reason, severity, finding.cause.as_ref(), None);
+                findings.add(cause, || finding.clone().with_severity(severity));
+            }
+            // The text tells a host name that has failed from one that is new or scaled to zero.
+            if let Some(why) = self.why_no_targets(state) {
+                let cause = (key.without_host(), Reason::NoUsableTarget, Severity::Warning, None, Some(why));
+                findings.add(cause, || self.no_targets_finding(state, why, true));
+            }
+        }
+        findings.finish().map(|(_, finding)| finding)
+    }
+
+    /// Returns the severity of one of a record's stored findings.
+    fn severity_of(&self, state: &RecordState, finding: &Finding) -> Severity {
+        if finding.reason == Reason::HostOutsideDomains && self.is_requested_host(&state.claimant.key()) {
+            Severity::Warning
+        } else {
+            finding.severity
+        }
+    }
+
     /// Returns the findings about a record that do not involve other records. If it has no usable target and
     /// `with_wildcards` is set, that finding also names the wildcards that answer instead.
     pub(super) fn findings_of(&self, state: &RecordState, with_wildcards: bool) -> Vec<Finding> {
-        let mut findings = state.findings.to_vec();
-        if let [only] = &mut findings[..]
-            && only.reason == Reason::HostOutsideDomains
-            && self.is_requested_host(&state.claimant.key())
-        {
-            only.severity = Severity::Warning;
-        }
-        if let Some(finding) = self.no_targets_finding(state, with_wildcards) {
+        let stored = state.findings.iter();
+        let mut findings: Vec<_> =
+            stored.map(|finding| finding.clone().with_severity(self.severity_of(state, finding))).collect();
+        if let Some(why) = self.why_no_targets(state) {
+            let finding = self.no_targets_finding(state, why, with_wildcards);
             let position = findings.iter().position(|one| one.reason == Reason::NoHosts).unwrap_or(findings.len());
             findings.insert(position, finding);
         }

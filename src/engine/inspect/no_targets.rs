@@ -15,9 +15,8 @@ use crate::{adapters::Workload, layer::RecordState, report::Clusters, store::Loo
 const MAX_COMMANDS: usize = 5;
 
 impl Inspector<'_> {
-    /// Returns the finding of a record without a usable target, unless another finding has the reason. With
-    /// `with_wildcards`, it also names the wildcards that answer instead.
-    pub(super) fn no_targets_finding(&self, state: &RecordState, with_wildcards: bool) -> Option<Finding> {
+    /// Returns why a record has no usable target, unless another finding has the reason.
+    pub(super) fn why_no_targets<'s>(&self, state: &'s RecordState) -> Option<&'s str> {
         let why = state.no_targets.as_deref()?;
         let key = state.claimant.key();
         // A pin and a Service of the wrong type have their own findings. But a name that was served must have an error.
@@ -26,6 +25,13 @@ impl Inspector<'_> {
         if was_never_exposed || self.traffic.failbacks().lacks_pinned_pool(&key) {
             return None;
         }
+        Some(why)
+    }
+
+    /// Returns the finding of a record without a usable target. With `with_wildcards`, it also names the wildcards that
+    /// answer instead.
+    pub(super) fn no_targets_finding(&self, state: &RecordState, why: &str, with_wildcards: bool) -> Finding {
+        let key = state.claimant.key();
         let mut finding = if let Some(cluster) = only_state(state, PoolState::AddressPending) {
             pending_finding(&key, cluster, state.rules.terms)
         } else if let Some(clusters) = self.clusters_if_unmatched(&key) {
@@ -38,7 +44,7 @@ impl Inspector<'_> {
             let covered = names.filter_map(|name| Some(format!("; {} answers for {name}", self.wildcard_over(name)?)));
             finding.message.extend(covered);
         }
-        Some(finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key))
+        finding.at_origin(origin_of(self.facts.record_object(&key))).with_subject(&key)
     }
 
     /// If no cluster of a record object's placement has its Service or Ingress, returns those clusters.

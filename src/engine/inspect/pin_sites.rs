@@ -50,7 +50,7 @@ impl Inspector<'_> {
 
     fn has_name_in(&self, workload: &RecordId, zone: &OwnerName) -> bool {
         let records = self.layer.model().records_of(workload);
-        let mut names = records.iter().flat_map(|record| self.claimed_names(record));
+        let mut names = records.flat_map(|record| self.claimed_names(&record));
         names.any(|name| name.is_at_or_below(zone))
     }
 

@@ -15,7 +15,8 @@ use mcdns_model::{
 use super::{Inspector, failback::PinOutlook};
 use crate::{
     condition::{RecordCondition, condition, summarize},
-    layer::{Health, WantedContent},
+    finding_cap::{FindingCap, MAX_PER_CAUSE},
+    layer::{Health, RecordState, WantedContent},
     options::FAILOVER_TTL,
     traffic::TrackedHealth,
 };
@@ -25,6 +26,9 @@ const CONFLICT: &str = "RecordTaken";
 
 /// A cache of [`crate::Facts::unread_workloads`], filled only if a target is missing.
 type UnreadWorkloads = OnceCell<BTreeSet<RecordId>>;
+
+/// The findings about a policy, by the reason of their condition and their own.
+type PolicyFindings = FindingCap<(&'static str, Reason)>;
 
 /// What the leader writes in the status of a TrafficPolicy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +45,7 @@ pub struct PolicyReport {
     pub conditions: Vec<RecordCondition>,
 }
 
-impl Inspector<'_> {
+impl<'a> Inspector<'a> {
     /// Returns [`PolicyReport::status`] without computing the conditions.
     pub fn policy_health(&self, name: &NamespacedName) -> Option<PolicyStatus> {
         let policy = self.facts.policy(name)?;
@@ -57,14 +61,21 @@ impl Inspector<'_> {
     /// Returns the existing records that a policy governs.
     pub fn records_governed_by(&self, name: &NamespacedName) -> BTreeSet<RecordId> {
         let targets = self.facts.policy(name).into_iter().flat_map(|policy| &policy.targets);
-        let records = targets.flat_map(|target| self.records_of_target(target));
-        records.filter(|key| self.traffic.governing_policy(key) == Some(name)).collect_btree()
+        let selected = targets.flat_map(Policy::selected_by);
+        let governed = selected.filter(|key| self.traffic.governing_policy(key) == Some(name));
+        governed.flat_map(|key| self.existing_records(&key)).collect_btree()
     }
 
     /// Returns the existing records that a target of a policy refers to.
-    pub(super) fn records_of_target(&self, target: &RecordId) -> Vec<RecordId> {
-        let records = Policy::selected_by(target).flat_map(|key| self.layer.model().records_of(&key));
-        records.filter(|key| self.layer.records().contains_key(key)).collect()
+    pub(super) fn records_of_target(&self, target: &RecordId) -> impl Iterator<Item = RecordId> + use<'a> {
+        let inspector = *self;
+        Policy::selected_by(target).flat_map(move |key| inspector.existing_records(&key))
+    }
+
+    /// Returns the existing records of a record's workload.
+    fn existing_records(&self, key: &RecordId) -> impl Iterator<Item = RecordId> + use<'a> {
+        let existing = self.layer.records();
+        self.facts.model().records_of(key).filter(move |record| existing.contains_key(record))
     }
 
     /// Returns the tracked health of each record that a policy governs.
@@ -184,78 +195,116 @@ impl Inspector<'_> {
         })
     }
 
-    /// Returns the findings about one target of a policy, each with the reason of its condition.
-    fn findings_of_target(
+    /// Adds the findings about one target of a policy.
+    fn check_target(
         &self,
         name: &NamespacedName,
         target: &RecordId,
         field: &str,
         unread: &UnreadWorkloads,
-    ) -> Vec<(&'static str, Finding)> {
-        let warning = |reason: Reason, message: String| Finding::new(reason, message).with_severity(Severity::Warning);
-        let mut findings = Vec::new();
-        let records = self.records_of_target(target);
+        findings: &mut PolicyFindings,
+    ) {
         let list_unread = || self.facts.unread_workloads().map(|one| RecordId::of_workload(&one, None)).collect_btree();
-        if records.is_empty() && !unread.get_or_init(list_unread).contains(target) {
-            let key = target;
-            let (message, help) = if key.workload().is_some() {
-                let help =
-                    "check the spelling; the workload must be in the policy's namespace, and selected by a source";
-                (format!("no enabled source has found {key}"), help.to_owned())
-            } else {
-                let workload = WorkloadRef { kind: key.workload_kind(), name: key.name.clone() };
-                let help = if self.records_of_target(&RecordId::of_workload(&workload, None)).is_empty() {
-                    "check the spelling; the record must be in the policy's namespace".to_owned()
-                } else {
-                    format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str())
-                };
-                (format!("there is no {key}"), help)
-            };
-            findings.push(("TargetNotFound", warning(Reason::PolicyTargetMissing, message).field(field).help(help)));
+        if self.records_of_target(target).next().is_none() && !unread.get_or_init(list_unread).contains(target) {
+            findings.add(("TargetNotFound", Reason::PolicyTargetMissing), || self.missing_target(target).field(field));
         }
-        for (record, state) in records.iter().filter_map(|key| self.layer.records().get_key_value(key)) {
-            if let Some(winner) = self.traffic.governing_policy(record).filter(|winner| *winner != name) {
-                let message = format!("{record} is governed by TrafficPolicy {winner}");
-                let finding = Finding::new(Reason::PolicyConflict, message).field(field);
-                let finding = finding.help("the oldest policy wins; remove the record from one of them");
-                // If the losing policy is deleted and only the deletion guard keeps it, there is nothing to fix.
-                let key = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
-                if self.guard.existing_object(&key).is_some() {
-                    findings.push((CONFLICT, finding));
+        // If a losing policy is deleted and only the deletion guard keeps it, there is nothing to fix.
+        let policy_key = ObjectKey::host(ResourceKind::TrafficPolicy, &name.namespace, &name.name);
+        let exists = self.guard.existing_object(&policy_key).is_some();
+        for selected in Policy::selected_by(target) {
+            let mut records = self.existing_records(&selected);
+            let Some(winner) = self.traffic.governing_policy(&selected).filter(|winner| *winner != name) else {
+                for (record, state) in records.filter_map(|key| self.layer.records().get_key_value(&key)) {
+                    self.check_governed_record(name, record, state, field, findings);
                 }
                 continue;
-            }
-            // A record that shares a host name with the record that owns the name has no conflict, so no other finding
-            // would say that the policy has no effect on it.
-            let inspectors: Vec<_> = self.served().filter(|inspector| inspector.layer.is_present(record)).collect();
-            let claim = if state.rules.shares_names { state.claims.first() } else { None };
-            let mut owners = inspectors.iter().filter_map(|inspector| inspector.owner_of(&claim?.name));
-            if let Some(owner) = owners.find(|owner| self.traffic.governing_policy(owner) != Some(name)) {
-                let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
-                let finding = warning(Reason::PolicyShadowed, message).field(field);
-                findings.push((
-                    "NameTaken",
-                    finding
-                        .help("only a policy of the object that has the name applies; its namespace must attach one"),
-                ));
-            }
-            let mut shared = inspectors.iter().filter_map(|inspector| inspector.layer.model().shared_host_of(record));
-            let foreign = shared.find(|shared| shared.namespace != name.namespace);
-            let has_external = self.facts.policy(name).is_some_and(|policy| !policy.external_targets.is_empty());
-            if has_external && let Some(shared) = foreign {
-                let owner = &shared.namespace;
-                let message = format!("has no effect on {record}, because only namespace {owner} may add addresses");
-                let finding = warning(Reason::PolicyShadowed, message).field("spec.externalTargets");
-                let help = format!("exclude the older object in {owner} from discovery, or create the policy there");
-                findings.push(("NameTaken", finding.help(help)));
-            }
-            for (target, reason) in state.traffic.iter().flat_map(|traffic| &traffic.refused) {
-                let finding = warning(Reason::ProbeForbidden, format!("{target} of {record} is not probed: {reason}"));
-                let help = "the address stays in the answers unchecked; change it, the port or the settings";
-                findings.push(("ProbeForbidden", finding.field("spec.healthCheck").help(help)));
+            };
+            if exists && records.next().is_some() {
+                findings.add((CONFLICT, Reason::PolicyConflict), || {
+                    let message = format!("{selected} is governed by TrafficPolicy {winner}");
+                    let finding = Finding::new(Reason::PolicyConflict, message).field(field);
+                    finding.help("the oldest policy wins; remove the record from one of them")
+                });
             }
         }
-        findings
+    }
+
+    fn missing_target(&self, target: &RecordId) -> Finding {
+        if target.workload().is_some() {
+            let help = "check the spelling; the workload must be in the policy's namespace, and selected by a source";
+            return warning(Reason::PolicyTargetMissing, format!("no enabled source has found {target}")).help(help);
+        }
+        let workload = WorkloadRef { kind: target.workload_kind(), name: target.name.clone() };
+        let help = if self.records_of_target(&RecordId::of_workload(&workload, None)).next().is_none() {
+            "check the spelling; the record must be in the policy's namespace".to_owned()
+        } else {
+            format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str())
+        };
+        warning(Reason::PolicyTargetMissing, format!("there is no {target}")).help(help)
+    }
+
+    /// Adds the findings about the parts of a policy that have no effect on a record that it governs.
+    fn check_governed_record(
+        &self,
+        name: &NamespacedName,
+        record: &RecordId,
+        state: &RecordState,
+        field: &str,
+        findings: &mut PolicyFindings,
+    ) {
+        // A record that shares a host name with the record that owns the name has no conflict, so no other finding
+        // would say that the policy has no effect on it.
+        let inspectors: Vec<_> = self.served().filter(|inspector| inspector.layer.is_present(record)).collect();
+        let claim = if state.rules.shares_names { state.claims.first() } else { None };
+        let mut owners = inspectors.iter().filter_map(|inspector| inspector.owner_of(&claim?.name));
+        if let Some(owner) = owners.find(|owner| self.traffic.governing_policy(owner) != Some(name)) {
+            findings.add(("NameTaken", Reason::PolicyShadowed), || {
+                let message = format!("the policy has no effect on {record}, because its name belongs to {owner}");
+                let help = "only a policy of the object that has the name applies; its namespace must attach one";
+                warning(Reason::PolicyShadowed, message).field(field).help(help)
+            });
+        }
+        let mut shared = inspectors.iter().filter_map(|inspector| inspector.layer.model().shared_host_of(record));
+        let foreign = shared.find(|shared| shared.namespace != name.namespace);
+        let has_external = self.facts.policy(name).is_some_and(|policy| !policy.external_targets.is_empty());
+        if has_external && let Some(shared) = foreign {
+            findings.add(("NameTaken", Reason::PolicyShadowed), || {
+                let owner = &shared.namespace;
+                let message = format!("has no effect on {record}, because only namespace {owner} may add addresses");
+                let help = format!("exclude the older object in {owner} from discovery, or create the policy there");
+                warning(Reason::PolicyShadowed, message).field("spec.externalTargets").help(help)
+            });
+        }
+        for (target, reason) in state.traffic.iter().flat_map(|traffic| &traffic.refused) {
+            findings.add(("ProbeForbidden", Reason::ProbeForbidden), || {
+                let finding = warning(Reason::ProbeForbidden, format!("{target} of {record} is not probed: {reason}"));
+                let help = "the address stays in the answers unchecked; change it, the port or the settings";
+                finding.field("spec.healthCheck").help(help)
+            });
+        }
+    }
+
+    /// Adds the findings about the external targets of a policy that are left out.
+    fn check_external_targets(&self, policy: &Policy, findings: &mut PolicyFindings) {
+        let loopback = self.layer.context().evaluator().loopback();
+        for (index, target) in policy.external_targets.iter().enumerate() {
+            let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
+            if self.facts.clusters().states.contains_key(&target.name) {
+                findings.add(("TargetLeftOut", Reason::ExternalTargetShadowed), || {
+                    let message =
+                        format!("{} is the name of a cluster, so the external target is ignored", target.name);
+                    let finding = Finding::new(Reason::ExternalTargetShadowed, message).field(field("name"));
+                    finding.help("choose another name")
+                });
+            }
+            for address in target.addresses.iter().filter(|address| loopback.usable(**address).is_none()) {
+                findings.add(("TargetLeftOut", Reason::UnusableTarget), || {
+                    let message = format!("{address} is a loopback, unspecified or multicast address");
+                    let finding = Finding::new(Reason::UnusableTarget, message).field(field("addresses"));
+                    finding.help("use an address that clients can reach")
+                });
+            }
+        }
     }
 
     /// Returns the findings about a policy, each with the reason of its condition.
@@ -265,29 +314,24 @@ impl Inspector<'_> {
         policy: &Policy,
         unread: &UnreadWorkloads,
     ) -> Vec<(&'static str, Finding)> {
-        let targets = policy.targets.iter().enumerate();
-        let mut findings: Vec<_> = targets
-            .flat_map(|(index, target)| {
-                self.findings_of_target(name, target, &format!("spec.targetRefs[{index}]"), unread)
-            })
-            .collect();
+        let new_cap = || PolicyFindings::new(MAX_PER_CAUSE, "findings of this kind about this policy");
+        let listed = |cap: PolicyFindings| cap.finish().map(|((reason, _), finding)| (reason, finding));
+        let mut of_targets = new_cap();
+        for (index, target) in policy.targets.iter().enumerate() {
+            self.check_target(name, target, &format!("spec.targetRefs[{index}]"), unread, &mut of_targets);
+        }
+        let mut of_external_targets = new_cap();
+        self.check_external_targets(policy, &mut of_external_targets);
+
+        let mut findings: Vec<_> = listed(of_targets).collect();
         findings.extend(self.unmatched_references(policy));
         findings.extend(self.client_rule_findings(name, policy));
         findings.extend(self.ignored_pin_finding(name, policy).map(|finding| ("PinIgnored", finding)));
-        for (index, target) in policy.external_targets.iter().enumerate() {
-            let field = |field: &str| format!("spec.externalTargets[{index}].{field}");
-            if self.facts.clusters().states.contains_key(&target.name) {
-                let message = format!("{} is the name of a cluster, so the external target is ignored", target.name);
-                let finding = Finding::new(Reason::ExternalTargetShadowed, message).field(field("name"));
-                findings.push(("TargetLeftOut", finding.help("choose another name")));
-            }
-            let loopback = self.layer.context().evaluator().loopback();
-            for address in target.addresses.iter().filter(|one| loopback.usable(**one).is_none()) {
-                let message = format!("{address} is a loopback, unspecified or multicast address");
-                let finding = Finding::new(Reason::UnusableTarget, message).field(field("addresses"));
-                findings.push(("TargetLeftOut", finding.help("use an address that clients can reach")));
-            }
-        }
+        findings.extend(listed(of_external_targets));
         findings
     }
+}
+
+fn warning(reason: Reason, message: String) -> Finding {
+    Finding::new(reason, message).with_severity(Severity::Warning)
 }

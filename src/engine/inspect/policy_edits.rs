@@ -143,7 +143,7 @@ impl<'a> Edit<'a> {
         let mut may_have_pools = false;
         for target in &self.after.targets {
             may_have_pools |= self.may_be_unread(target);
-            let records = self.inspector.records_of_target(target);
+            let records: Vec<_> = self.inspector.records_of_target(target).collect();
             let workloads = records.iter().filter_map(|record| self.inspector.layer.model().workload(record));
             pools.extend(workloads.flat_map(|workload| self.pools_of(Some(workload)).known));
         }
@@ -182,7 +182,7 @@ impl<'a> Edit<'a> {
     /// Whether any record exists for `key`, which identifies a record object or a whole workload.
     fn has_records(&self, key: &RecordId) -> bool {
         let layer = self.inspector.layer;
-        layer.model().records_of(key).iter().any(|record| layer.records().contains_key(record))
+        layer.model().records_of(key).any(|record| layer.records().contains_key(&record))
     }
 
     /// Whether a target may exist in a source that has not been read.
@@ -205,7 +205,7 @@ impl<'a> Edit<'a> {
             loss(&pools)
         };
         self.before.targets.iter().find_map(|target| {
-            let records = self.inspector.records_of_target(target);
+            let records: Vec<_> = self.inspector.records_of_target(target).collect();
             if records.is_empty() && self.may_be_unread(target) {
                 return loss_in(None);
             }

@@ -1,7 +1,7 @@
 //! Lists the clusters, regions, selectors and workloads (`targetRefs`) that a TrafficPolicy refers to, and reports
 //! those that match nothing.
 
-use std::collections::BTreeSet;
+use std::{cell::OnceCell, collections::BTreeSet};
 
 use mcdns_model::{
     ClusterName, LabelSelector, RecordId,
@@ -48,6 +48,13 @@ pub(super) enum Referent<'a> {
 /// What a policy can refer to: the clusters, the records, and its own pools outside clusters.
 pub(super) struct KnownNames<'a> {
     inspector: Inspector<'a>,
+    policy: &'a Policy,
+    /// Filled only if a reference matches no cluster, because that visits every host name of the policy's targets.
+    outside: OnceCell<OutsideNames>,
+}
+
+/// The names and regions of a policy's pools outside clusters.
+struct OutsideNames {
     pools: BTreeSet<ClusterName>,
     regions: BTreeSet<String>,
 }
@@ -63,7 +70,7 @@ impl Inspector<'_> {
                 Referent::Region(_) => ("UnknownRegion", Reason::NoSuchRegion),
                 Referent::Selector(_) if self.facts.unknown_lists().any(UnknownList::is_inventory) => continue,
                 Referent::Selector(_) => ("UnknownCluster", Reason::NoMatchingCluster),
-                // `findings_of_target` reports it.
+                // `check_target` reports it.
                 Referent::Target(_) => continue,
             };
             let help = if findings.len() < MAX_SUGGESTIONS {
@@ -77,7 +84,11 @@ impl Inspector<'_> {
         findings
     }
 
-    pub(super) fn known_names(&self, policy: &Policy) -> KnownNames<'_> {
+    pub(super) fn known_names<'p>(&'p self, policy: &'p Policy) -> KnownNames<'p> {
+        KnownNames { inspector: *self, policy, outside: OnceCell::new() }
+    }
+
+    fn outside_names(&self, policy: &Policy) -> OutsideNames {
         let records: Vec<_> = policy.targets.iter().flat_map(|target| self.records_of_target(target)).collect();
         let exports =
             records.iter().filter_map(|key| self.layer.model().workload(key)).flat_map(Workload::stored_exports);
@@ -87,7 +98,7 @@ impl Inspector<'_> {
         let (pools, regions): (_, Vec<_>) =
             external.chain(outside).map(|(name, region)| (name.clone(), region)).unzip();
         let regions = regions.into_iter().flatten().map(str::to_ascii_lowercase).collect_btree();
-        KnownNames { inspector: *self, pools, regions }
+        OutsideNames { pools, regions }
     }
 
     /// Returns the help for a selector without a match. It lists the values that clusters have for the selector's keys.
@@ -102,16 +113,20 @@ impl Inspector<'_> {
 }
 
 impl KnownNames<'_> {
+    fn outside(&self) -> &OutsideNames {
+        self.outside.get_or_init(|| self.inspector.outside_names(self.policy))
+    }
+
     pub(super) fn contains(&self, referent: Referent<'_>) -> bool {
         let clusters = self.inspector.facts.clusters();
         match referent {
-            Referent::Pool(name) => self.pools.contains(name) || clusters.states.contains_key(name),
+            Referent::Pool(name) => clusters.states.contains_key(name) || self.outside().pools.contains(name),
             Referent::Region(name) => {
                 let label = name.to_ascii_lowercase();
-                self.regions.contains(&label) || clusters.levels.regions.contains_key(&*label)
+                clusters.levels.regions.contains_key(&*label) || self.outside().regions.contains(&label)
             }
             Referent::Selector(selector) => clusters.states.values().any(|one| selector.matches(&one.fact().labels)),
-            Referent::Target(target) => !self.inspector.records_of_target(target).is_empty(),
+            Referent::Target(target) => self.inspector.records_of_target(target).next().is_some(),
         }
     }
 
@@ -120,11 +135,11 @@ impl KnownNames<'_> {
         let clusters = self.inspector.facts.clusters();
         match referent {
             Referent::Pool(name) => {
-                suggestion(name, clusters.states.keys().chain(&self.pools).map(|one| &**one), "names")
+                suggestion(name, clusters.states.keys().chain(&self.outside().pools).map(|one| &**one), "names")
             }
             Referent::Region(name) => {
                 let of_clusters = clusters.levels.regions.keys().map(|one| &**one);
-                suggestion(name, self.regions.iter().map(String::as_str).chain(of_clusters), "regions")
+                suggestion(name, self.outside().regions.iter().map(String::as_str).chain(of_clusters), "regions")
             }
             Referent::Selector(selector) => self.inspector.selector_help(selector),
             Referent::Target(_) => "check its kind and its name".to_owned(),

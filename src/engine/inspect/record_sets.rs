@@ -8,7 +8,7 @@ use mcdns_model::{
 };
 
 use super::{Inspector, health::abridged_list};
-use crate::{adapters::Workload, store::Exported};
+use crate::{adapters::Workload, layer::MAX_RECORD_SETS, store::Exported};
 
 impl Inspector<'_> {
     /// Reports the routing annotations that have no effect, or less than their author may expect.
@@ -16,7 +16,9 @@ impl Inspector<'_> {
         let mut findings = Vec::new();
         for key in self.layer.records().keys().filter(|key| key.host().is_some()) {
             let Some(workload) = self.layer.model().workload(key) else { continue };
-            let own = if workload.record_sets().is_empty() {
+            let own = if self.has_omitted_set(key) {
+                [omitted_set(key), None]
+            } else if workload.record_sets().is_empty() {
                 [self.ineffective_annotations(key, workload), None]
             } else {
                 [differing_kind(key, workload), route53_only(key, workload)]
@@ -24,6 +26,12 @@ impl Inspector<'_> {
             findings.extend(own.into_iter().flatten().map(|finding| self.about(key, finding)));
         }
         findings
+    }
+
+    /// Whether a record has a record set beyond the limit of its host name.
+    pub(super) fn has_omitted_set(&self, key: &RecordId) -> bool {
+        let shared = key.host().and_then(|host| self.layer.model().shared_hosts.get(host));
+        shared.is_some_and(|shared| shared.with_omitted_sets.contains(key))
     }
 
     /// Reports each location for which no healthy record set answers at Route 53.
@@ -57,6 +65,13 @@ impl Inspector<'_> {
         let finding = Finding::new(Reason::RoutingUnreported, message).with_severity(Severity::Warning);
         Some(finding.help("upgrade the site or agent that reads that cluster"))
     }
+}
+
+fn omitted_set(key: &RecordId) -> Option<Finding> {
+    let message =
+        format!("a record set of this object is not used, because {} has {MAX_RECORD_SETS} older ones", key.host()?);
+    let help = "give objects behind one load balancer the same routing annotations, or use another host name";
+    Some(Finding::new(Reason::TooManyRecordSets, message).help(help))
 }
 
 /// Warns of the objects of a record that ask for another kind of routing than the host name has.

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     adapters::{NameClaim, Names, Workload},
+    finding_cap::FindingCap,
     store::Lookup,
     traffic::{ClusterResult, Evaluation},
 };
@@ -61,30 +62,7 @@ impl Context<'_> {
             let help = host_correction(&omitted.name).unwrap_or_else(|| usual.to_owned());
             findings.push(locate(omitted.finding(omitted.reason)).help(help));
         }
-        for one in &computed.traffic.clusters {
-            for problem in &one.load_balancer.problems {
-                let (reason, help) = match problem {
-                    TargetProblem::Unresolved(_) => (
-                        Reason::Code(FindingCode::HostNameUnresolved),
-                        "check the name with your resolver, or give its addresses in a hosts file (--hosts)",
-                    ),
-                    TargetProblem::Unreachable(_) | TargetProblem::Unreadable(_) => (
-                        Reason::UnusableTarget,
-                        "the load balancer must show an address or a host name that clients can reach",
-                    ),
-                };
-                let message = format!("target in {}: {problem}", one.pool.label());
-                let (TargetProblem::Unresolved(target)
-                | TargetProblem::Unreachable(target)
-                | TargetProblem::Unreadable(target)) = problem;
-                let finding = about(reason, message).help(help).with_dns_name(target);
-                findings.push(if one.is_harmless(problem, workload) {
-                    finding.with_severity(Severity::Info).help("the load balancer's other addresses are used")
-                } else {
-                    at_target_annotation(finding, workload, one)
-                });
-            }
-        }
+        findings.extend(target_findings(workload, &computed.traffic).map(locate));
         if computed.traffic.is_all_down() && computed.in_force() {
             let message = "every cluster with targets is unready; the last known targets stay in use".to_owned();
             findings.push(about(Reason::AllClustersUnready, message));
@@ -249,6 +227,43 @@ fn superseded_findings(workload: Workload<'_>, traffic: &Evaluation) -> Vec<Find
         Some(Finding::new(Reason::RoutingDuplicate, message).with_severity(Severity::Warning).help(help))
     };
     traffic.published.sets.iter().enumerate().filter_map(finding).collect()
+}
+
+/// Reports the targets that are not used, with one finding for each cluster and kind of problem.
+fn target_findings(workload: Workload<'_>, traffic: &Evaluation) -> impl Iterator<Item = Finding> {
+    let mut findings = FindingCap::new(1, "targets with this problem");
+    for cluster in &traffic.clusters {
+        for problem in &cluster.load_balancer.problems {
+            let is_harmless = cluster.is_harmless(problem, workload);
+            let is_unresolved = matches!(problem, TargetProblem::Unresolved(_));
+            let is_unreadable = matches!(problem, TargetProblem::Unreadable(_));
+            findings.add((cluster.name(), is_unresolved, is_unreadable, is_harmless), || {
+                let finding = target_finding(cluster, problem);
+                if is_harmless {
+                    finding.with_severity(Severity::Info).help("the load balancer's other addresses are used")
+                } else {
+                    at_target_annotation(finding, workload, cluster)
+                }
+            });
+        }
+    }
+    findings.finish().map(|(_, finding)| finding)
+}
+
+fn target_finding(cluster: &ClusterResult, problem: &TargetProblem) -> Finding {
+    let (reason, target, help) = match problem {
+        TargetProblem::Unresolved(target) => (
+            Reason::Code(FindingCode::HostNameUnresolved),
+            target,
+            "check the name with your resolver, or give its addresses in a hosts file (--hosts)",
+        ),
+        TargetProblem::Unreachable(target) | TargetProblem::Unreadable(target) => (
+            Reason::UnusableTarget,
+            target,
+            "the load balancer must show an address or a host name that clients can reach",
+        ),
+    };
+    Finding::new(reason, format!("target in {}: {problem}", cluster.pool.label())).help(help).with_dns_name(target)
 }
 
 /// Points a finding about a target to the annotation that has the target, if one does.

@@ -11,15 +11,20 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
     check::{Finding, Reason, Severity},
-    collections::SortedSet,
+    collections::{SortedMap, SortedSet},
     export::{Export, Hop, HopState, Path},
     steering::Target,
     traffic::{Pool, PoolSet, pool_label},
 };
 
-use super::{Context, compute::ComputedRecord};
+use super::{
+    Context,
+    compute::ComputedRecord,
+    target_graph::{MAX_CHAIN, Unfollowed},
+};
 use crate::{
     adapters::Workload,
+    finding_cap::FindingCap,
     store::{IfDown, Lookup, host_names},
 };
 
@@ -107,7 +112,7 @@ impl Context<'_> {
             let mut texts: Vec<_> = hops.iter().map(|hop| hop.text.to_string()).collect();
             let undefined = host_names(export.addresses).filter(|host| {
                 !self.model.own_targets.contains_key(host)
-                    && !self.target_loops.contains(host)
+                    && !self.unfollowed_targets.contains_key(host)
                     && self.is_in_a_zone(host)
             });
             texts.extend(
@@ -130,7 +135,7 @@ impl Context<'_> {
         workload.pools().filter_map(describe).collect()
     }
 
-    /// Reports the clusters that stay in use although a hop is down, published cluster IPs, and the loops among targets.
+    /// Reports the clusters that stay in use although a hop is down, published cluster IPs, and unfollowed targets.
     pub(super) fn hop_findings(&self, workload: Workload<'_>, computed: &ComputedRecord) -> Vec<Finding> {
         let clusters = &computed.traffic.clusters;
         let mut findings = Vec::new();
@@ -160,11 +165,30 @@ impl Context<'_> {
             }
         }
         let targets = clusters.iter().flat_map(|one| &one.load_balancer.targets);
-        let looping = targets.filter(|one| matches!(one, Target::HostName(host) if self.target_loops.contains(host)));
-        findings.extend(looping.collect::<SortedSet<_>>().into_iter().map(|host| {
+        let hosts = targets.filter_map(|target| if let Target::HostName(host) = target { Some(host) } else { None });
+        let unfollowed: SortedMap<_, _> =
+            hosts.filter_map(|host| self.unfollowed_targets.get_key_value(host)).collect();
+        let mut of_targets = FindingCap::new(1, "targets with this problem");
+        for (host, target) in unfollowed {
+            of_targets.add(target.why, || unfollowed_finding(host, target.why));
+        }
+        findings.extend(of_targets.finish().map(|(_, finding)| finding));
+        findings.into_iter().map(|finding| finding.with_severity(Severity::Warning)).collect()
+    }
+}
+
+fn unfollowed_finding(host: &str, why: Unfollowed) -> Finding {
+    match why {
+        Unfollowed::Loop => {
             let message = format!("the target {host} leads back to itself, so the resolver is asked for it");
             Finding::new(Reason::TargetLoop, message).help("give one name of the loop the address of a load balancer")
-        }));
-        findings.into_iter().map(|finding| finding.with_severity(Severity::Warning)).collect()
+        }
+        Unfollowed::LongChain => {
+            let message = format!(
+                "the target {host} begins a chain of more than {MAX_CHAIN} names, so the resolver is asked for it"
+            );
+            Finding::new(Reason::TargetChainTooLong, message)
+                .help("use a name nearer to the load balancer as the target")
+        }
     }
 }

@@ -16,6 +16,7 @@
 //! | `siblings.rs` | what the hosts of one object share |
 //! | `record_state.rs`, `host_users.rs`, `target_history.rs` | what is kept of records between steps |
 //! | `hops.rs`, `own_targets.rs` | the way from an address to the application; targets that are names of the layer |
+//! | `target_graph.rs` | the loops and chains among those targets |
 //! | `replaced.rs` | load balancers that stay until their successors resolve |
 //! | `events.rs` | the cause of each changed name |
 //! | `recompute.rs` | which records and names a change affects |
@@ -62,6 +63,7 @@ mod sharing;
 mod siblings;
 mod steering;
 mod suspended;
+mod target_graph;
 mod target_history;
 mod unresolved;
 mod usage;
@@ -96,13 +98,20 @@ pub(crate) use self::{
     recompute::Recomputed,
     record_state::RecordState,
     replaced::SavedReplacements,
-    sharing::has_backends,
+    sharing::{MAX_RECORD_SETS, has_backends},
     unresolved::UnresolvedNames,
     zones::ZoneInfo,
 };
 use self::{
-    claims::Claims, dynamic::DynamicZones, foreign::ForeignEndpoints, holders::Holders, host_users::HostUsers,
-    known_targets::KnownTargets, own_targets::TargetUsers, target_history::TargetHistory, unresolved::ResolverWaits,
+    claims::Claims,
+    dynamic::DynamicZones,
+    foreign::ForeignEndpoints,
+    holders::Holders,
+    host_users::HostUsers,
+    known_targets::KnownTargets,
+    own_targets::{TargetUsers, UnfollowedTargets},
+    target_history::TargetHistory,
+    unresolved::ResolverWaits,
     zones::Zones,
 };
 pub use self::{
@@ -163,8 +172,7 @@ struct LayerScope {
     history: sharing::HostHistory,
     own_targets: OwnTargets,
     replacements: replaced::Replacements,
-    /// The targets that lead back to themselves.
-    target_loops: BTreeSet<Arc<str>>,
+    unfollowed_targets: UnfollowedTargets,
 }
 
 /// The inputs for computing one record in a layer. They include no other record.
@@ -175,7 +183,7 @@ pub(crate) struct Context<'a> {
     model: ViewedModel<'a>,
     has_public_view: bool,
     zones: &'a Zones,
-    target_loops: &'a BTreeSet<Arc<str>>,
+    unfollowed_targets: &'a UnfollowedTargets,
     interim_names: &'a BTreeSet<OwnerName>,
     id: LayerId,
 }
@@ -213,7 +221,7 @@ impl LayerScope {
             model: self.model(facts),
             has_public_view: self.has_public_view,
             zones: &self.zones,
-            target_loops: &self.target_loops,
+            unfollowed_targets: &self.unfollowed_targets,
             interim_names: &self.interim_names,
             id: self.id,
         }

@@ -98,7 +98,7 @@ impl<'a> Context<'a> {
 
     fn is_own_name(&self, name: &OwnerName) -> bool {
         let host = name.to_string();
-        self.model.own_targets.contains_key(host.as_str()) || self.target_loops.contains(host.as_str())
+        self.model.own_targets.contains_key(host.as_str()) || self.unfollowed_targets.contains_key(host.as_str())
     }
 
     fn ttl_of_cname(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Ttl {

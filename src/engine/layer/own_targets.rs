@@ -6,22 +6,25 @@
 //!
 //! A record with such a target is computed after the others, and again whenever the definition changes.
 //!
-//! Two kinds of names are still left to the resolver. One is a name that only a wildcard covers, because another writer
-//! may define it at a provider. The other is a name in a loop: some load balancers report a host name that is defined
-//! elsewhere, and that their own Ingress also lists as a host.
+//! Three kinds of names are still left to the resolver. One is a name that only a wildcard covers, because another
+//! writer may define it at a provider. Another is a name in a loop: some load balancers report a host name that is
+//! defined elsewhere, and that their own Ingress also lists as a host. The last is a name that begins too long a chain.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, display_rdata};
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
-    collections::{CollectBTree as _, SortedMap, SortedSet},
+    collections::{CollectBTree as _, SortedMap},
     discovery::targets,
     traffic::{AddressVerdict, Exclusion, Removal},
 };
 
 use super::{
-    Context, Layer, LayerReader, Presence, Recomputed, WantedContent, compute::ComputedRecord, recompute::StepInputs,
+    Context, Layer, LayerReader, Presence, Recomputed, WantedContent,
+    compute::ComputedRecord,
+    recompute::StepInputs,
+    target_graph::{TargetGraph, Unfollowed},
 };
 use crate::{
     adapters::Workload,
@@ -30,6 +33,16 @@ use crate::{
 };
 
 type Hosts = BTreeSet<Arc<str>>;
+
+/// The targets that the layer defines, but leaves to the resolver.
+pub(super) type UnfollowedTargets = SortedMap<Arc<str>, UnfollowedTarget>;
+
+#[derive(Debug)]
+pub(super) struct UnfollowedTarget {
+    pub(super) why: Unfollowed,
+    /// It is kept so that a step need not compute it again.
+    definition: Arc<OwnTarget>,
+}
 
 /// The records that have targets inside the zones.
 #[derive(Debug, Default)]
@@ -68,6 +81,7 @@ impl Layer {
     pub(super) fn define_own_targets(&mut self, step: &StepInputs<'_>, changed: &Recomputed) -> BTreeSet<RecordId> {
         let reader = self.read(step.facts, step.traffic, step.dynamic);
         let before = &self.scope.own_targets;
+        let unfollowed_before = &self.scope.unfollowed_targets;
         let mut defined = OwnTargets::new();
         let mut next = SortedMap::new();
         let mut pending: Vec<_> = self.target_users.by_host.keys().cloned().collect();
@@ -79,6 +93,7 @@ impl Layer {
             let owner = reader.owner_of(&name).filter(|key| !changed.records.contains(key));
             let known = before
                 .get(&host)
+                .or_else(|| unfollowed_before.get(&host).map(|target| &target.definition))
                 .filter(|one| owner.is_some() && one.record == owner && !changed.names.contains(&name));
             let elsewhere = || {
                 step.union_targets.contains_key(&host).then(|| OwnTarget { is_elsewhere: true, ..OwnTarget::default() })
@@ -94,31 +109,27 @@ impl Layer {
             pending.extend(next.entry(host.clone()).or_insert(target.host_names()).iter().cloned());
             defined.insert(host, target);
         }
-        let loops: Hosts = defined.keys().filter(|host| reachable(&next, host).contains(host)).cloned().collect_btree();
-        defined.retain(|host, _| !loops.contains(host));
-        let differs = |host: &Arc<str>| {
-            before.get(host) != defined.get(host) || self.scope.target_loops.contains(host) != loops.contains(host)
+        let graph = TargetGraph::new(&next);
+        let mut unfollowed = UnfollowedTargets::new();
+        for (host, why) in graph.unfollowed() {
+            unfollowed
+                .extend(defined.remove(host).map(|definition| (host.clone(), UnfollowedTarget { why, definition })));
+        }
+        let differs = |host: &&Arc<str>| {
+            let why = |targets: &UnfollowedTargets| targets.get(*host).map(|target| target.why);
+            before.get(*host) != defined.get(*host) || why(unfollowed_before) != why(&unfollowed)
         };
-        let users = self.target_users.by_host.iter();
-        let users = users.filter(|(host, _)| differs(host) || reachable(&next, host).into_iter().any(differs));
-        let mut records: BTreeSet<_> = users.flat_map(|(_, users)| users).cloned().collect_btree();
+        let in_use = self.target_users.by_host.keys().chain(graph.destinations());
+        let affected = graph.leading_to(in_use.filter(differs));
+        let users = affected.into_iter().filter_map(|host| self.target_users.of(host));
+        let mut records: BTreeSet<_> = users.flatten().cloned().collect_btree();
         let hosts: BTreeSet<_> = records.iter().filter_map(RecordId::host).cloned().collect_btree();
         let shared = hosts.iter().filter_map(|host| self.scope.shared_hosts.get(host));
         records.extend(shared.flat_map(|shared| shared.members.keys()).cloned());
         self.scope.own_targets = defined;
-        self.scope.target_loops = loops;
+        self.scope.unfollowed_targets = unfollowed;
         records
     }
-}
-
-/// Returns the host names that a target leads to in one step or more.
-fn reachable<'a>(next: &'a SortedMap<Arc<str>, Hosts>, start: &str) -> SortedSet<&'a Arc<str>> {
-    let mut seen = SortedSet::new();
-    let mut pending = Vec::from_iter(next.get(start));
-    while let Some(hosts) = pending.pop() {
-        pending.extend(hosts.iter().filter(|host| seen.insert(*host)).filter_map(|host| next.get(host)));
-    }
-    seen
 }
 
 impl LayerReader<'_> {

@@ -28,6 +28,7 @@ use super::{
     presence::Presence,
     record_state::RecordState,
     sharing::HostRequesters,
+    target_graph::MAX_CHAIN,
 };
 use crate::{
     adapters::Workload,
@@ -36,9 +37,6 @@ use crate::{
     store::Touched,
     traffic::{LayerId, Traffic},
 };
-
-/// The longest chain of own targets that one step follows.
-const MAX_TARGET_ROUNDS: usize = 16;
 
 /// What a layer needs from outside while it computes records.
 pub(super) struct StepInputs<'a> {
@@ -126,6 +124,7 @@ impl Layer {
         }
         self.names_to_republish.extend(self.foreign.names().filter(|name| self.foreign.is_routed(name)).cloned());
         self.scope.own_targets.clear();
+        self.scope.unfollowed_targets.clear();
         self.follow_own_targets(step, later, Recomputed::default());
         self.rebuild_suspended_claims(step);
         self.note_owners(step, &claims, &before);
@@ -186,7 +185,8 @@ impl Layer {
         mut pending: BTreeSet<RecordId>,
         mut all: Recomputed,
     ) -> Recomputed {
-        for _ in 0..MAX_TARGET_ROUNDS {
+        // The first round may only compute the end of a chain, and each further round reaches one more link.
+        for _ in 0..=MAX_CHAIN {
             pending.append(&mut self.define_own_targets(step, &all));
             if pending.is_empty() {
                 break;

@@ -110,7 +110,7 @@ impl LayerScope {
             let successors: Vec<Arc<str>> = host_names(&written).collect();
             // If the target is a name that mcdns itself serves, the record that has that name keeps the old load
             // balancer.
-            if !followed.is_empty() || successors.iter().any(|host| self.target_loops.contains(host)) {
+            if !followed.is_empty() || successors.iter().any(|host| self.unfollowed_targets.contains_key(host)) {
                 continue;
             }
             let previous = find_kept(&were_kept, cluster, set, &successors).map(|one| (&one.items, one.grace_end));

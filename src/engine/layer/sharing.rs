@@ -39,7 +39,6 @@ use mcdns_model::{
     holders::ViewHolders,
 };
 
-pub(crate) use self::candidate::has_backends;
 use self::{
     addresses::Suppliers,
     backends::Backends,
@@ -47,6 +46,7 @@ use self::{
     history::{Observed, Past},
     mix::MixCheck,
 };
+pub(crate) use self::{candidate::has_backends, routed::MAX_RECORD_SETS};
 pub(super) use self::{
     candidate::{has_addresses, is_public, shares_load_balancer},
     history::HostHistory,
@@ -255,13 +255,16 @@ impl Context<'_> {
             pooled.insert(Exported { export: Export { ttl, ..exported.export }, ..exported });
         }
         let members = members.iter().map(|one| (one.id.clone(), suppliers.unused_addresses(one, &load_balancers)));
+        let members: SortedMap<_, _> = members.collect();
         SharedHost {
             lead: lead.id.clone(),
             namespace: first.namespace().clone(),
             created: created(&host.oldest),
-            members: members.collect(),
+            unused_clusters: members.values().flat_map(SortedMap::keys).cloned().collect(),
+            members,
             pooled,
             sets: Vec::new(),
+            with_omitted_sets: SortedSet::new(),
             lost_public_supplier: None,
         }
     }

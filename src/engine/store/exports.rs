@@ -7,7 +7,9 @@
 use std::sync::Arc;
 
 use mcdns_model::{
-    ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp, collections::SortedMap, export::Export,
+    ClusterName, Object, ObjectKey, RecordId, ResourceKind, Timestamp,
+    collections::{SortedMap, SortedSet},
+    export::Export,
     traffic::PoolState,
 };
 
@@ -44,10 +46,14 @@ pub(crate) struct SharedHost {
     /// The records that share the host. Each has the clusters in which it has ready or private addresses that the
     /// host does not use.
     pub(crate) members: SortedMap<RecordId, SortedMap<ClusterName, UnusedAddresses>>,
+    /// All clusters that `members` lists.
+    pub(crate) unused_clusters: SortedSet<ClusterName>,
     /// One export for each cluster or record set. They replace those of the records in `members`.
     pub(crate) pooled: Discovered,
     /// The oldest first; empty unless the routing annotations of external-dns apply.
     pub(crate) sets: Vec<HostSet>,
+    /// The records that have a record set beyond the limit.
+    pub(crate) with_omitted_sets: SortedSet<RecordId>,
     /// The record that has lost all its public addresses, and still keeps the private ones of the host out.
     pub(crate) lost_public_supplier: Option<RecordId>,
 }
@@ -70,11 +76,11 @@ pub(crate) enum UnusedAddresses {
 impl SharedHost {
     /// Returns why the host has no export in a cluster.
     pub(crate) fn state_without_export(&self, cluster: &ClusterName) -> PoolState {
-        let mut reasons = self.members.values().filter_map(|unused| unused.get(cluster));
-        if reasons.clone().any(|reason| *reason == UnusedAddresses::Private) {
-            return PoolState::PrivateAddresses;
+        if !self.unused_clusters.contains(cluster) {
+            return PoolState::Absent;
         }
-        if reasons.next().is_some() { PoolState::NotSupplied } else { PoolState::Absent }
+        let is_private = self.members.values().any(|unused| unused.get(cluster) == Some(&UnusedAddresses::Private));
+        if is_private { PoolState::PrivateAddresses } else { PoolState::NotSupplied }
     }
 }
 

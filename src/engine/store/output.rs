@@ -32,12 +32,13 @@ impl Model {
     }
 
     /// Returns all records of a record's workload. For a record object, that is only the record itself.
-    pub(crate) fn records_of(&self, record: &RecordId) -> Vec<RecordId> {
-        let Some(workload) = record.workload() else { return vec![record.clone()] };
-        let hosts = self.discovered.range(RecordId::of_workload(&workload, Some(""))..).map(|(id, _)| id);
-        let hosts = hosts.take_while(|id| id.host().is_some() && id.workload().as_ref() == Some(&workload));
-        let levels = Some(RecordId::of_workload(&workload, None)).filter(|id| self.discovered.contains_key(id));
-        hosts.cloned().chain(levels).collect()
+    pub(crate) fn records_of(&self, record: &RecordId) -> impl Iterator<Item = RecordId> + use<'_> {
+        let hosts = record.workload().into_iter().flat_map(move |workload| {
+            let ids = self.discovered.range(RecordId::of_workload(&workload, Some(""))..).map(|(id, _)| id);
+            ids.take_while(move |id| id.host().is_some() && id.workload().as_ref() == Some(&workload))
+        });
+        let whole = Some(record.without_host());
+        hosts.cloned().chain(whole.filter(|id| id.workload().is_none() || self.discovered.contains_key(id)))
     }
 
     /// Returns the records whose names are in a DNSEndpoint in the system namespace.
@@ -46,7 +47,7 @@ impl Model {
             return self.remote_record_written_to(endpoint).into_iter().collect();
         };
         if endpoint.len() < WorkloadRef::MAX_ENDPOINT_NAME {
-            return self.records_of(&RecordId::of_workload(&workload, None));
+            return self.records_of(&RecordId::of_workload(&workload, None)).collect();
         }
         // A shortened name has only the beginning of the workload's name.
         let prefix = &workload.name;

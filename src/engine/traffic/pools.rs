@@ -78,8 +78,8 @@ impl<'a> Evaluator<'a> {
         let clusters: Vec<_> = if lists_all || follows_placement {
             states.iter().collect()
         } else {
-            let unused = workload.shared_host().into_iter().flat_map(|host| host.members.values().flatten());
-            let names: SortedSet<_> = own.iter().copied().chain(unused.map(|(name, _)| name)).collect();
+            let unused = workload.shared_host().into_iter().flat_map(|host| &host.unused_clusters);
+            let names: SortedSet<_> = own.iter().copied().chain(unused).collect();
             names.into_iter().filter_map(|name| states.get_key_value(name)).collect()
         };
         let mut pools = Vec::with_capacity(clusters.len());

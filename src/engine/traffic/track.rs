@@ -22,6 +22,10 @@ use super::{
     AudienceResult, Evaluator, LayerId, RuleFault, Traffic, drains::RecordEffect, evaluation::Evaluation,
     failback::RecordFailback,
 };
+use crate::finding_cap::FindingCap;
+
+/// The most addresses of one cluster that get a finding each. A load balancer usually has one in each availability zone.
+const MAX_LISTED_PROBES: usize = 3;
 
 /// Publishers and statuses keep their weights until a pool's share has changed by this percentage of itself, for
 /// example from 50 % to 55 %.
@@ -282,12 +286,11 @@ impl Evaluator<'_> {
     /// Returns the findings about a record's probes, according to this server's verdicts.
     pub(crate) fn probe_findings(&self, evaluation: &Evaluation) -> Vec<Finding> {
         let Some(check) = &evaluation.check else { return Vec::new() };
-        let mut findings = Vec::new();
+        let mut of_addresses = FindingCap::new(MAX_LISTED_PROBES, "addresses with this problem");
         for pool in evaluation.general.pools.iter().filter(|pool| pool.is_probed()) {
             for probe in pool.addresses().into_iter().filter_map(|address| evaluation.probe(address)) {
                 let result = self.traffic.probes.result(&probe).filter(|one| one.verdict != AddressVerdict::Passing);
-                let reason = result.map(|result| format!(": {}", result.reason));
-                let (cause, what, help) = match (evaluation.health.verdict(probe.address), &reason) {
+                let (cause, what, help) = match (evaluation.health.verdict(probe.address), &result) {
                     (AddressVerdict::Failing, _) if self.traffic.probes.is_held_down(&probe) => (
                         Reason::CheckFailing,
                         "fails its health check",
@@ -305,13 +308,16 @@ impl Evaluator<'_> {
                     ),
                     _ => continue,
                 };
-                let target = probe.socket_address();
-                let reason = reason.unwrap_or_default();
-                let finding = Finding::new(cause, format!("{target} in {} {what}{reason}", pool.label()));
-                let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
-                findings.push(finding.with_severity(Severity::Warning).help(help));
+                of_addresses.add((&pool.name, cause), || {
+                    let target = probe.socket_address();
+                    let reason = result.map(|result| format!(": {}", result.reason)).unwrap_or_default();
+                    let finding = Finding::new(cause, format!("{target} in {} {what}{reason}", pool.label()));
+                    let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
+                    finding.with_severity(Severity::Warning).help(help)
+                });
             }
         }
+        let mut findings: Vec<_> = of_addresses.finish().map(|(_, finding)| finding).collect();
         if evaluation.general.own().failed_open() {
             let address = Family::address_noun(evaluation.general.own().only_failed_family());
             let (scope, help) = if evaluation.general.pinned_tier > 0 {

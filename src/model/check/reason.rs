@@ -187,6 +187,8 @@ reasons! {
         RoutingDiffers = "routing-differs",
         /// A record set is not used, because an older one has the same failover role, region or location.
         RoutingDuplicate = "routing-duplicate",
+        /// A record set is not used, because its host name has 100 older ones.
+        TooManyRecordSets = "too-many-record-sets",
         /// A written target is not published as a CNAME, because targets differ or a TrafficPolicy steers the name.
         TargetResolved = "target-resolved",
         /// Routing annotations have no effect, because a site or agent that has the workload is too old to report them.
@@ -485,6 +487,8 @@ reasons! {
         HopDown = "hop-down",
         /// A target that mcdns defines leads back to itself.
         TargetLoop = "target-loop",
+        /// A target begins a chain of more than 16 names that mcdns defines.
+        TargetChainTooLong = "target-chain-too-long",
         /// A ServiceExport is invalid, is refused or has no Service.
         InvalidExport = "invalid-export",
         /// A ServiceImport has neither a `ClusterSetIP` nor a ready slice from Lighthouse.

@@ -12,7 +12,7 @@
 //! | `second_family` | any other object may add the address family that this one lacks |
 
 use mcdns_model::{
-    ClusterName, LoadBalancerItem, RecordId,
+    ClusterName, LoadBalancerItem, NamespacedName, RecordId,
     collections::{SortedMap, SortedSet},
     export::Export,
     shared::Shared,
@@ -31,6 +31,12 @@ pub(super) struct Suppliers<'h, 'a> {
     joined: SortedSet<&'a RecordId>,
     /// The families in which the joined objects have a public load balancer in any cluster.
     public: Families,
+    /// The objects that rank after a joined one that may be public.
+    after_public: SortedSet<&'a RecordId>,
+    /// The offers in each cluster whose addresses lead to a ready backend.
+    ready: SortedMap<&'a ClusterName, Vec<&'h Offer<'a>>>,
+    /// The TrafficPolicy of each object that has one.
+    policies: SortedMap<&'a RecordId, &'a NamespacedName>,
 }
 
 /// A load balancer that the host uses in one cluster.
@@ -64,7 +70,14 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         let offers = all.iter().filter(|one| joined.contains(one.id)).flat_map(|one| one.offers());
         let load_balancers = offers.filter(|offer| !has_pod_addresses(offer.exported));
         let public = public.union(load_balancers.map(|one| one.addresses.public).collect());
-        Self { all, joined, public }
+        let from_public = all.iter().skip_while(|object| !(object.may_be_public() && joined.contains(object.id)));
+        let after_public = from_public.skip(1).map(|object| object.id).collect();
+        let mut ready = SortedMap::<_, Vec<_>>::new();
+        for offer in all.iter().copied().flat_map(Candidate::offers).filter(|offer| is_ready(offer.export())) {
+            ready.entry(offer.cluster()).or_default().push(offer);
+        }
+        let policies = all.iter().filter_map(|object| Some((object.id, object.policy?))).collect();
+        Self { all, joined, public, after_public, ready, policies }
     }
 
     pub(super) fn has_joined(&self, candidate: &Candidate<'_>) -> bool {
@@ -107,9 +120,8 @@ impl<'h, 'a> Suppliers<'h, 'a> {
 
     /// Whether an offer has only private addresses, while the host is public or an older object may be.
     fn is_kept_private(&self, offer: &Offer<'_>) -> bool {
-        let mut older = self.all.iter().take_while(|one| one.id != offer.id).filter(|one| self.has_joined(one));
         offer.addresses.are_private()
-            && (self.public.displaces(offer.addresses) || older.any(|one| one.may_be_public()))
+            && (self.public.displaces(offer.addresses) || self.after_public.contains(offer.id))
     }
 
     /// Removes the private addresses from a load balancer that lists both kinds. Returns `None` if no other is left.
@@ -136,12 +148,8 @@ impl<'h, 'a> Suppliers<'h, 'a> {
 
     /// Whether requests to the addresses of an offer reach a ready backend of the holder.
     fn can_serve(&self, offer: &Offer<'_>) -> bool {
-        let is_ready = |export: &Export| {
-            let is_blocked = |item| export.forwarding.iter().any(|one| one.path.blocked.contains(item));
-            is_serving(export) && has_backends(export) && !export.addresses.iter().all(is_blocked)
-        };
-        let mut in_cluster = self.all.iter().filter_map(|one| one.offer_in(offer.cluster()));
-        offer.addresses.may_exist() && in_cluster.any(|one| is_ready(one.export()) && one.is_behind(offer))
+        let mut ready = self.ready.get(offer.cluster()).into_iter().flatten();
+        offer.addresses.may_exist() && ready.any(|other| other.is_behind(offer))
     }
 
     /// Returns the addresses of an offer in the IP family that `families` lacks. An object that has not joined the host
@@ -180,14 +188,14 @@ impl<'h, 'a> Suppliers<'h, 'a> {
                 continue;
             }
             let is_in_use = used.iter().any(|one| one.offer.id == offer.id);
-            let mut same_policy = self.all.iter().filter(|one| have_same_policy(one, member));
+            let mut used_policies = used.iter().filter_map(|used| self.policies.get(used.offer.id));
             let why = if member.namespace() != self.all[0].namespace() {
                 UnusedAddresses::OfGuest
             } else if self.is_kept_private(offer) {
                 UnusedAddresses::Private
             } else if is_in_use && self.public.displaces(offer.addresses) {
                 UnusedAddresses::PrivateBesidePublic
-            } else if same_policy.any(|one| used.iter().any(|used| used.offer.id == one.id)) {
+            } else if used_policies.any(|policy| member.policy == Some(*policy)) {
                 UnusedAddresses::Standby
             } else {
                 UnusedAddresses::Conflicting
@@ -200,6 +208,12 @@ impl<'h, 'a> Suppliers<'h, 'a> {
         }
         unused
     }
+}
+
+/// Whether an export has a ready backend, and an address that is not blocked.
+fn is_ready(export: &Export) -> bool {
+    let is_blocked = |item| export.forwarding.iter().any(|forwarding| forwarding.path.blocked.contains(item));
+    is_serving(export) && has_backends(export) && !export.addresses.iter().all(is_blocked)
 }
 
 /// Whether two objects of one namespace are meant for the same clients.

@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `has_record_sets` | the annotations apply unless a TrafficPolicy steers the name, or a site cannot report them |
 //! | `groups` | the group of the oldest object comes first, and on a tie routing wins |
+//! | `groups_within_limit` | only the oldest 100 groups count, and the oldest of each cluster |
 //! | `rank_kinds` | the first group decides the kind of routing, unless only standbys have that kind |
 //! | `unique_identifiers` | the older object keeps an identifier, and another cluster's gets its name added |
 
@@ -34,6 +35,9 @@ use crate::{
 /// The weight of a set that has none, beside sets that have one.
 const DEFAULT_WEIGHT: u32 = 1;
 
+/// The most groups of one host, which is as many sets as Route 53 takes.
+pub(crate) const MAX_RECORD_SETS: usize = 100;
+
 /// The combined export of one group in one cluster, with the annotations of that group.
 type GroupExport<'a> = (Option<&'a Routing>, Exported);
 
@@ -50,7 +54,11 @@ impl Context<'_> {
     pub(super) fn serve_routed<'c>(&self, choice: HostCandidates<'_, 'c>, first: &Candidate<'c>) -> Option<SharedHost> {
         let holder = first.namespace();
         let of_holder = choice.candidates.iter().filter(|one| one.namespace() == holder);
-        let offers: Vec<&Offer<'c>> = of_holder.flat_map(Candidate::offers).collect();
+        let mut offers: Vec<&Offer<'c>> = of_holder.flat_map(Candidate::offers).collect();
+        offers.stable_sort_by_key(|offer| (age(offer.exported), routing_of(offer).is_none()));
+        let kept = groups_within_limit(&offers, first);
+        let omitted = offers.extract_if(.., |offer| !kept.contains(&routing_of(offer)));
+        let with_omitted_sets = omitted.map(|offer| offer.id.clone()).collect();
         let load_balancers = offers.iter().filter(|offer| !has_pod_addresses(offer.exported));
         let public = choice.public.union(load_balancers.map(|offer| offer.addresses.public).collect());
         let does_holder_serve = offers.iter().any(|offer| has_backends(offer.export()) && is_serving(offer.export()));
@@ -78,7 +86,7 @@ impl Context<'_> {
         for set in &sets {
             pooled.insert(set.exported.clone());
         }
-        Some(SharedHost { pooled, sets, ..host? })
+        Some(SharedHost { pooled, sets, with_omitted_sets, ..host? })
     }
 
     /// Adds the members of a later group. Its lead gets the name if only that one has a policy.
@@ -87,19 +95,36 @@ impl Context<'_> {
         if !has_policy(&host.lead) && has_policy(&group.lead) && group.lead.name.namespace == host.namespace {
             host.lead = group.lead;
         }
+        host.unused_clusters.extend(group.unused_clusters);
         for (id, unused) in group.members {
             host.members.entry(id).or_default().extend(unused);
         }
     }
 }
 
-/// Returns the distinct annotations of the offers, those of the oldest object first. `None` stands for no routing.
+/// Returns the annotations of an offer's group. `None` stands for no routing.
+fn routing_of<'a>(offer: &Offer<'a>) -> Option<&'a Routing> {
+    offer.export().annotated.record_set()
+}
+
+/// Returns the distinct annotations of the offers, in their order.
 fn groups<'a>(offers: &[&Offer<'a>]) -> Vec<Option<&'a Routing>> {
-    let mut by_age: Vec<_> =
-        offers.iter().map(|offer| (age(offer.exported), offer.export().annotated.record_set())).collect();
-    by_age.stable_sort_by_key(|(age, routing)| (*age, routing.is_none()));
     let mut seen = SortedSet::new();
-    by_age.into_iter().map(|(_, routing)| routing).filter(|routing| seen.insert(*routing)).collect()
+    offers.iter().map(|offer| routing_of(offer)).filter(|routing| seen.insert(*routing)).collect()
+}
+
+/// Returns the groups that count, given the offers with the oldest first. A cluster always keeps its oldest group, so
+/// that it remains available for a failover. So does `first`, because it decides whether the host is public.
+fn groups_within_limit<'a>(offers: &[&Offer<'a>], first: &Candidate<'_>) -> SortedSet<Option<&'a Routing>> {
+    let mut kept = SortedSet::new();
+    let mut clusters = SortedSet::new();
+    for offer in offers {
+        let is_oldest_of_cluster = clusters.insert(offer.cluster());
+        if kept.len() < MAX_RECORD_SETS || is_oldest_of_cluster || offer.id == first.id {
+            kept.insert(routing_of(offer));
+        }
+    }
+    kept
 }
 
 /// Returns the holder's objects with only their offers in one group, and the objects of other namespaces.

@@ -30,7 +30,7 @@ impl Traffic {
         for workload in workloads {
             let state = self.review_workload(facts, &workload);
             if self.replace_workload(&workload, state) {
-                touched.extend(facts.model().records_of(&workload).into_iter().map(Touched::Record));
+                touched.extend(facts.model().records_of(&workload).map(Touched::Record));
             }
         }
         (!touched.is_empty()).then_some(touched)
@@ -136,7 +136,7 @@ impl Traffic {
 
     fn records_of(&self, facts: &Facts, workload: &RecordId) -> Records<'_> {
         let layers = self.views.iter().map(|(name, layer)| (&**name, layer)).chain([("", &self.union)]);
-        let keys = facts.model().records_of(workload);
+        let keys: Vec<_> = facts.model().records_of(workload).collect();
         let mut records = Vec::new();
         for (view, layer) in layers {
             for key in &keys {

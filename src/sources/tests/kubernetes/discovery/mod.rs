@@ -3,6 +3,7 @@
 mod admission;
 mod annotations;
 mod cluster_set;
+mod costs;
 mod directories;
 mod exports;
 mod fixture;
