@@ -136,10 +136,7 @@ impl Context<'_> {
         let effects = drains.iter().map(|drain| {
             let hosts = host_claims.iter().map(|claim| &claim.name);
             let names = computed.levels().map(|(global, _)| global).chain(hosts);
-            (
-                drain.name.clone(),
-                RecordEffect::new(drain.effect, computed.undrained_ttl, names, drain.remaining.clone()),
-            )
+            (drain.name.clone(), RecordEffect::new(drain, computed.undrained_ttl, names))
         });
         let steered = served.map(|snapshot| self.steered_names(computed, snapshot, recent));
         Some(self.evaluator().record_traffic(key, evaluation, steered.unwrap_or_default(), effects.collect(), backends))

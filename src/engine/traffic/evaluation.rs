@@ -34,6 +34,8 @@ pub(crate) struct DrainResult {
     /// The percentage of the answers that has moved; `None` until the drain has started.
     pub(crate) percent: Option<u8>,
     pub(crate) effect: DrainEffect,
+    /// Whether any clients move, even if the drain is blocked for others.
+    pub(crate) moves_clients: bool,
     /// The client rule that blocks the drain, if nothing else does.
     pub(crate) blocking_rule: Option<Arc<str>>,
     /// The addresses of the drained cluster that other pools would still serve.

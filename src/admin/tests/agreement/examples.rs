@@ -91,6 +91,20 @@ fn a_preview_keeps_the_order_of_drains_and_the_verdicts_of_a_cordoned_cluster() 
 }
 
 #[test]
+fn a_drain_that_moves_some_clients_is_not_paused_by_another_workload() {
+    let steering = Steering::Policy(Spec { rule: Some(WhenDown::Stay), ..Spec::default() });
+    let workload = |name, clusters: &[usize]| {
+        let instances = clusters.iter().map(|cluster| Instance::new(*cluster, 1)).collect();
+        Workload { name, steering, instances }
+    };
+    let mut judge = Judge::start(vec![workload("web", &[B, C]), workload("api", &[A, B, C])]).unwrap();
+    for event in [Event::Ready(1, 2, false), Event::Preview(Action::Drain, B), Event::Preview(Action::Cordon, A)] {
+        judge.pass(event).unwrap();
+    }
+    assert_eq!(judge.traffic().1, ["b 0%", "c 100%"]);
+}
+
+#[test]
 fn a_preview_counts_the_names_that_fall_back() {
     let judge = after(Steering::None, &[Instance::new(A, 1)], &[]);
     let preview = judge.server.preview(Action::Cordon, A);

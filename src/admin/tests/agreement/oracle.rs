@@ -200,10 +200,15 @@ impl Judge {
                         }
                     }
                     (false, false) if !is_faulty && !cluster.is_cordoned && !cluster.has_drain => {
-                        let is_standby = served.iter().any(|other| workload.rank(*other) < workload.rank(index));
-                        if is_standby {
+                        let mut better = served.iter().filter(|other| workload.rank(**other) < workload.rank(index));
+                        let has_drain =
+                            |other: &usize| self.server.clusters[workload.instances[*other].cluster].has_drain;
+                        if better.clone().any(|other| !has_drain(other)) {
                             seen.left.remove(&index);
                             seen.may_have_left.remove(&index);
+                        } else if better.next().is_some() && seen.left.remove(&index) {
+                            // It is a standby unless the drain has begun to move traffic.
+                            seen.may_have_left.insert(index);
                         }
                     }
                     _ => {}

@@ -17,6 +17,7 @@ use std::{
     sync::Arc,
 };
 
+use super::evaluation::DrainResult;
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     Object, RecordId, Timestamp,
@@ -86,6 +87,7 @@ pub(crate) struct DrainState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RecordEffect {
     effect: DrainEffect,
+    moves_clients: bool,
     /// The TTL without any drain.
     ttl: Ttl,
     /// The record's global name or host names, if the drain cannot move them off the cluster.
@@ -103,14 +105,10 @@ pub struct DrainCheckpoint {
 }
 
 impl RecordEffect {
-    pub(crate) fn new<'a>(
-        effect: DrainEffect,
-        ttl: Ttl,
-        names: impl Iterator<Item = &'a OwnerName>,
-        remaining: BTreeSet<RemainingAddress>,
-    ) -> Self {
+    pub(crate) fn new<'a>(result: &DrainResult, ttl: Ttl, names: impl Iterator<Item = &'a OwnerName>) -> Self {
+        let DrainResult { effect, moves_clients, .. } = *result;
         let blocked = if effect.is_blocked() { names.map(OwnerName::to_string).collect() } else { Vec::new() };
-        Self { effect, ttl, blocked, remaining }
+        Self { effect, moves_clients, ttl, blocked, remaining: result.remaining.clone() }
     }
 }
 
@@ -129,12 +127,11 @@ impl DrainState {
     }
 
     pub(crate) fn facts(&self) -> DrainFacts {
-        let any = |effect| self.effects.values().any(|one| one.effect == effect);
         let blocked: SortedSet<&String> = self.effects.values().flat_map(|one| &one.blocked).collect();
         DrainFacts {
             longest_ttl: self.effects.values().map(|one| one.ttl).max().unwrap_or_default(),
-            any_moves: any(DrainEffect::Moved),
-            any_unhealthy: any(DrainEffect::DestinationUnhealthy),
+            any_moves: self.effects.values().any(|record| record.moves_clients),
+            any_unhealthy: self.effects.values().any(|record| record.effect == DrainEffect::DestinationUnhealthy),
             blocked: blocked.into_iter().cloned().collect(),
             confirmation: self.confirmation,
         }

@@ -86,7 +86,8 @@ impl<'a> RecordDrains<'a> {
         let result = |(index, drain): (usize, &&DrainState)| {
             let mut effects = decisions.iter().map(|(rule, decision)| (*rule, decision.drains[index]));
             let blocked = effects.clone().find(|(_, effect)| effect.is_blocked());
-            let decisive = blocked.or_else(|| effects.find(|(_, effect)| *effect == DrainEffect::Moved));
+            let moved = effects.find(|(_, effect)| *effect == DrainEffect::Moved);
+            let decisive = blocked.or(moved);
             let is_drained = |pool: &ClusterName| *pool == drain.spec.cluster;
             let strands_clients = stranded.iter().any(|index| is_drained(&general.pools[*index].name));
             let twins = clusters.states.get(&drain.spec.cluster).map_or(&[][..], |cluster| &cluster.twins);
@@ -103,6 +104,7 @@ impl<'a> RecordDrains<'a> {
                 cluster: drain.spec.cluster.clone(),
                 percent: drain.phase().map(|_| drain.percent),
                 effect,
+                moves_clients: moved.is_some(),
                 blocking_rule: blocked.and_then(|(rule, _)| rule.cloned()),
                 remaining: remaining_addresses(key, &general.pools, &decisions[0].1, is_drained),
             }
