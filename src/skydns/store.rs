@@ -5,7 +5,7 @@
 //! shares its data with the original, and a change copies only a few nodes.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
 };
 
@@ -57,6 +57,15 @@ pub enum Fault {
         /// Why it is not a valid name.
         source: NameError,
     },
+    /// A query for the key's name looks at another key.
+    #[error("no query finds the key, because its name is looked up at `{0}`")]
+    Misspelt(String),
+    /// The key has the label `*`.
+    #[error("`*` in a key matches only itself; SkyDNS has no wildcard records")]
+    Wildcard,
+    /// The host is an address with a port.
+    #[error("the host `{0}` has a port, so it is answered as a CNAME; move the port to the field `port`")]
+    HostWithPort(SocketAddr),
 }
 
 /// A stored key with its value.
@@ -215,9 +224,9 @@ impl Summarize for LeaseExpiry {
 impl ParsedService {
     fn new(prefix: &Prefix, key: &[u8], service: Service) -> (Self, Option<Fault>) {
         let depth = key.split(|octet| *octet == b'/').count() - 1;
-        let (name, key_error) = match prefix.name(key) {
-            Ok(name) => (Some(name), None),
-            Err(error) => (None, Some(error.into())),
+        let (key_error, name) = match prefix.name(key) {
+            Ok(name) => (mistake_in_key(prefix, key, &name, &service), Some(name)),
+            Err(error) => (Some(error.into()), None),
         };
         let target = name.as_ref().map(|name| strip(name, service.targetstrip));
         let (host, host_error) = Host::parse(service.host);
@@ -251,6 +260,16 @@ impl ParsedService {
     }
 }
 
+/// Finds out why a query for the name of a valid key would not get its record.
+fn mistake_in_key(prefix: &Prefix, key: &[u8], name: &OwnerName, service: &Service) -> Option<Fault> {
+    if name.labels().any(|label| label == b"*") {
+        return Some(Fault::Wildcard);
+    }
+    // A query finds all keys below its path, so the label of a target may have any spelling.
+    let path = prefix.key(&prefix.owner(key, service).ok()?)?;
+    (!key.starts_with(&path)).then(|| Fault::Misspelt(String::from_utf8_lossy(&path).into_owned()))
+}
+
 impl Host {
     fn parse(host: String) -> (Self, Option<Fault>) {
         if host.is_empty() {
@@ -261,7 +280,7 @@ impl Host {
             // An IPv4-mapped address is an IPv4 address (RFC 4291 section 2.5.5.2), as in CoreDNS.
             Ok(IpAddr::V6(address)) => (address.to_ipv4_mapped().map_or(Self::V6(address), Self::V4), None),
             Err(_) => match OwnerName::parse(&host) {
-                Ok(name) => (Self::Name(name), None),
+                Ok(name) => (Self::Name(name), host.parse().ok().map(Fault::HostWithPort)),
                 Err(source) => (Self::Invalid, Some(Fault::Host { host, source })),
             },
         }
@@ -308,6 +327,19 @@ mod tests {
         assert!(keys.delete(b"/skydns/test/a", 6));
         assert!(!keys.delete(b"/skydns/test/a", 7));
         assert!(keys.is_empty());
+    }
+
+    #[test]
+    fn a_key_that_is_not_answered_as_it_was_meant_is_reported() {
+        let fault = |key: &str, value: &str| Keys::default().put(key.as_bytes(), value.as_bytes(), 1, 0);
+        let address = r#"{"host":"192.0.2.1"}"#;
+        let misspelt = |path: &str| Some(Fault::Misspelt(path.to_owned()));
+        assert_eq!(fault("/skydns/test/Printer", address), misspelt("/skydns/test/printer"));
+        assert_eq!(fault("/skydns/test/db.eu", address), misspelt("/skydns/test/eu/db"));
+        assert_eq!(fault("/skydns/test/dev/*", address), Some(Fault::Wildcard));
+        assert!(matches!(fault("/skydns/test/api", r#"{"host":"192.0.2.4:8080"}"#), Some(Fault::HostWithPort(_))));
+        assert_eq!(fault("/skydns/test/web/X1", r#"{"host":"192.0.2.1","targetstrip":1}"#), None);
+        assert_eq!(fault("/skydns/test/web/", r#"{"host":"2001:db8::80"}"#), None);
     }
 
     #[test]

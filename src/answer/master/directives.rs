@@ -191,6 +191,7 @@ impl Reader<'_, '_> {
                 owner: Owner::None,
                 made_at: Some(made_at),
                 is_repetition: value != range.start,
+                comment: "",
                 fields: Vec::new(),
             };
             let mut words = Vec::new();

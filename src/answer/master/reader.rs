@@ -1,6 +1,6 @@
 //! Reads a master file record by record.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use mcdns_dns::{
     NameRef, OwnerName, RecordType, Ttl,
@@ -12,7 +12,7 @@ use mcdns_model::check::{Finding, FindingCode, LimitedFindings, said};
 use super::{
     Record, Records,
     directives::Budget,
-    mistakes::{is_ageing_mark, unknown_type, with_invisible_cause},
+    mistakes::{is_ageing_mark, lacks_final_dot, unknown_type, with_invisible_cause},
     records::TooMany,
 };
 
@@ -78,6 +78,8 @@ pub(super) struct Reader<'r, 'i> {
     pub(super) budget: Budget,
     /// Why the whole text is refused.
     pub(super) refusal: Option<Finding>,
+    /// The names that have a warning about a provider's comment.
+    pub(super) commented: HashSet<OwnerName>,
     /// Reused for the data of every record.
     rdata: Vec<u8>,
     pub(super) include: &'r mut Loader<'i>,
@@ -92,6 +94,8 @@ pub(super) struct Scope<'a> {
     pub(super) made_at: Option<(u32, u32)>,
     /// True for generated lines after the first, whose warnings would be the same.
     pub(super) is_repetition: bool,
+    /// The comment of the record that is being read.
+    pub(super) comment: &'a str,
     /// Reused for the fields of every record.
     pub(super) fields: Vec<&'a str>,
 }
@@ -129,6 +133,7 @@ impl<'r, 'i> Reader<'r, 'i> {
             files: vec![file.clone()],
             budget: Budget::default(),
             refusal: None,
+            commented: HashSet::new(),
             rdata: Vec::with_capacity(512),
             include,
         }
@@ -140,7 +145,8 @@ impl<'r, 'i> Reader<'r, 'i> {
 
     pub(super) fn read_file(&mut self, text: &str, origin: OwnerName, owner: Owner) {
         let Some(file) = self.files.last().cloned() else { return };
-        let mut scope = Scope { file, origin, owner, made_at: None, is_repetition: false, fields: Vec::new() };
+        let mut scope =
+            Scope { file, origin, owner, made_at: None, is_repetition: false, comment: "", fields: Vec::new() };
         self.budget.announce(text);
         let mut lexer = Lexer::new(text);
         let mut words = Vec::new();
@@ -148,6 +154,7 @@ impl<'r, 'i> Reader<'r, 'i> {
             match lexer.next_record(&mut words) {
                 Ok(None) => return,
                 Ok(Some(blank)) => {
+                    scope.comment = lexer.comment();
                     let first = words[0];
                     let directive = !blank && !first.quoted && first.text.starts_with('$');
                     let read = if words.len() > MAX_WORDS || words.iter().any(|word| word.text.len() > MAX_WORD) {
@@ -236,6 +243,10 @@ impl<'r, 'i> Reader<'r, 'i> {
         // The owner is always known here: the other cases have returned an error above.
         let Owner::Known(owner) = &scope.owner else { return Ok(()) };
         let owner = NameRef::from_normal_wire(owner.as_wire());
+        self.check_comment(owner, &first, scope);
+        if words.last().is_some_and(|target| lacks_final_dot(head.record_type, target)) {
+            self.records.mark_next_target_relative();
+        }
         let rdata = self.rdata.as_slice();
         if is_soa && !self.has_soa {
             self.has_soa = true;

@@ -14,6 +14,8 @@ pub struct Records {
     heads: Vec<Head>,
     /// The file of each run of records; at most two runs for each `$INCLUDE`.
     files: Vec<Arc<str>>,
+    /// The numbers of the records whose target is written with several labels and no final dot, in order.
+    relative_targets: Vec<usize>,
 }
 
 /// One record, and its place in the file.
@@ -100,6 +102,15 @@ impl Records {
     /// Returns `length` octets of the buffer from the offset `place`; see [`Records::owner_place`].
     pub(crate) fn octets(&self, place: u32, length: u8) -> &[u8] {
         &self.octets[place as usize..][..usize::from(length)]
+    }
+
+    /// Whether the target of a record is written with several labels and no final dot.
+    pub(crate) fn has_relative_target(&self, number: usize) -> bool {
+        self.relative_targets.binary_search(&number).is_ok()
+    }
+
+    pub(super) fn mark_next_target_relative(&mut self) {
+        self.relative_targets.push(self.len());
     }
 
     pub(super) fn push(&mut self, record: Record<'_>) -> Result<(), TooMany> {

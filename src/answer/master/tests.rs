@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::display_rdata;
-use mcdns_model::check::{Finding, FindingCode};
+use mcdns_model::check::{Finding, FindingCode, Severity};
 use rstest::rstest;
 
 use super::*;
@@ -101,6 +101,31 @@ fn a_line_that_starts_with_a_blank_has_the_owner_above() {
     );
 }
 
+#[rstest]
+#[case("a A 192.0.2.1 ; AWS routing=\"FAILOVER\"\n  A 192.0.2.2 ; AWS routing=\"FAILOVER\"", "standbys too")]
+#[case("a 1 A 192.0.2.1 ; cf_tags=cf-proxied:true", "reveals the origin")]
+#[case("_sip._tls.@ SRV 1 1 443 sip.example.net.", "has the label `@`")]
+#[case(r"\052.apps A 192.0.2.1", "is the label `4`")]
+#[case("_dmarc TXT v=DMARC1; p=reject", "ends at the first `;`")]
+#[case("@ TXT v=spf1 -all", "join without blanks")]
+#[case("@ TXT \u{201c}v=spf1 -all\u{201d}", "typographic quotes")]
+fn a_line_that_is_not_read_as_it_was_meant_gets_one_warning_and_is_served(#[case] lines: &str, #[case] part: &str) {
+    let (records, findings) = read_with(&format!("{HEAD}{lines}"), &BTreeMap::new());
+    assert_eq!(records.len(), lines.lines().count());
+    let [finding] = &findings[..] else { panic!("{findings:?}") };
+    assert!(finding.severity == Severity::Warning && finding.message.contains(part), "{finding}");
+}
+
+#[rstest]
+#[case("; AWS routing=\"FAILOVER\"\na A 192.0.2.1")]
+#[case("a A 192.0.2.1 ; cf_tags=cf-proxied:false")]
+#[case(r"\042.apps A 192.0.2.1")]
+#[case("_dmarc TXT \"v=DMARC1; p=reject\" ; owner=mail")]
+#[case("@ TXT site-verification=abc ; for the search engine")]
+fn a_similar_line_that_is_read_as_it_was_meant_gets_no_warning(#[case] lines: &str) {
+    assert_eq!(records(&format!("{HEAD}{lines}")).len(), 1);
+}
+
 #[test]
 fn a_missing_ttl_is_chosen_as_in_bind() {
     let soa = "@ SOA ns1 hostmaster 1 2 3 4 77\n";
@@ -116,6 +141,10 @@ fn a_missing_ttl_is_chosen_as_in_bind() {
 #[case(
     "a 60 AWS ALIAS A lb.example.net. Z0 false",
     "zone-syntax 2:6 `AWS` is not an RR type: `AWS ALIAS` is Route 53's own kind of record"
+)]
+#[case(
+    "a AZURE ALIAS A /a",
+    "zone-syntax 2:3 `AZURE` is not an RR type: `AZURE ALIAS` is Azure DNS's own kind of record"
 )]
 #[case("@ WINS L2 C900 ( 192.0.2.1 )", "zone-syntax 2:3 `WINS` is not an RR type: it is a setting of Windows DNS")]
 #[case("a", "zone-syntax 2:1 the record ends before its type")]

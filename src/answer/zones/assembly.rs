@@ -22,7 +22,11 @@ mod tree;
 
 use std::{
     borrow::Cow,
-    collections::btree_map::{self, BTreeMap},
+    cell::LazyCell,
+    collections::{
+        HashSet,
+        btree_map::{self, BTreeMap},
+    },
 };
 
 use mcdns_dns::{
@@ -30,7 +34,7 @@ use mcdns_dns::{
     max_rrset_octets, rdata_target,
 };
 use mcdns_model::{
-    check::{Finding, FindingCode, LimitedFindings, Place},
+    check::{Finding, FindingCode, LimitedFindings, Place, Severity},
     collections::CollectBTree as _,
 };
 
@@ -111,6 +115,23 @@ pub fn apex_of(records: &Records) -> Option<OwnerName> {
     Some(records.at(soa).owner.into())
 }
 
+/// Reports an SOA at the root in a file whose NS records are elsewhere. Old exports of Cloudflare begin with
+/// `$ORIGIN .` and an SOA at `@`.
+pub fn misplaced_soa(records: &Records) -> Option<Finding> {
+    let soa = records.iter().find(|record| record.record_type == RecordType::SOA)?;
+    if soa.owner.parent().is_some() {
+        return None;
+    }
+    let owners = ns_records(records).map(|record| OwnerName::from(record.owner));
+    let apex = owners.min_by_key(OwnerName::label_count).filter(|apex| !apex.is_root())?;
+    let message = format!("the SOA is at the root, but the NS records are at {apex}");
+    Some(found(FindingCode::ZoneSoa, soa, message).help(format!("write `{apex}.` as the owner of the SOA")))
+}
+
+fn ns_records(records: &Records) -> impl Iterator<Item = Record<'_>> {
+    records.iter().filter(|record| record.record_type == RecordType::NS)
+}
+
 /// Makes the zone at `apex` from `records`; findings are sorted by place. The zone is none if it has no SOA or is
 /// only partly signed.
 pub fn assemble(apex: &OwnerName, records: Records) -> (Option<ZoneContents>, Vec<Finding>) {
@@ -175,6 +196,10 @@ pub fn assemble_with(
 fn find_outside(apex: &OwnerName, records: &Records, findings: &mut LimitedFindings) -> Vec<bool> {
     let mut outside = Vec::new();
     let mut last: Option<(u32, bool)> = None;
+    let name_servers = LazyCell::new(|| {
+        let targets = ns_records(records).filter_map(|record| rdata_target(RecordType::NS, record.rdata));
+        targets.collect::<HashSet<_>>()
+    });
     for number in 0..records.len() {
         let place = records.owner_place(number);
         let inside = match last {
@@ -188,7 +213,14 @@ fn find_outside(apex: &OwnerName, records: &Records, findings: &mut LimitedFindi
             let record = records.at(number);
             let message = format!("{} is not in the zone {apex}", record.owner);
             let finding = found(FindingCode::ZoneOutOfZone, record, message);
-            findings.push(finding.help(format!("end the name without a dot, or with `.{}`", apex.fqdn())));
+            let is_address = matches!(record.record_type, RecordType::A | RecordType::AAAA);
+            // Windows DNS writes such glue.
+            findings.push(if is_address && name_servers.contains(&OwnerName::from(record.owner)) {
+                let help = "delete the line; the address of this name server belongs in its own zone";
+                finding.with_severity(Severity::Warning).help(help)
+            } else {
+                finding.help(format!("end the name without a dot, or with `.{}`", apex.fqdn()))
+            });
         }
     }
     outside

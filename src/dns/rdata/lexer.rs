@@ -21,6 +21,7 @@ pub struct Lexer<'a> {
     restarts: u32,
     /// Whether the text is data of a type with service parameters; none if it is whole records, which say their types.
     has_parameters: Option<bool>,
+    comment: &'a str,
 }
 
 /// One word, and where it starts.
@@ -92,7 +93,7 @@ impl<'a> Lexer<'a> {
     /// A lexer at the beginning of a master file.
     pub fn new(text: &'a str) -> Self {
         let start = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
-        Self { text, at: start, line: 1, line_start: start, restarts: 0, has_parameters: None }
+        Self { text, at: start, line: 1, line_start: start, restarts: 0, has_parameters: None, comment: "" }
     }
 
     /// A lexer for the data of a single record.
@@ -122,6 +123,7 @@ impl<'a> Lexer<'a> {
     /// owner name; none at the end of the text.
     pub fn next_record(&mut self, words: &mut Vec<Word<'a>>) -> Result<Option<bool>, LexerError<'a>> {
         words.clear();
+        self.comment = "";
         let octets = self.text.as_bytes();
         let mut blank = matches!(octets.get(self.at), Some(b' ' | b'\t'));
         let mut open: Option<Opened<'a>> = None;
@@ -145,7 +147,13 @@ impl<'a> Lexer<'a> {
                         blank = matches!(octets.get(self.at), Some(b' ' | b'\t'));
                     }
                 }
-                b';' => self.skip_comment(),
+                b';' => {
+                    let start = self.at;
+                    self.skip_comment();
+                    if !words.is_empty() {
+                        self.comment = &self.text[start..self.at];
+                    }
+                }
                 b'(' => {
                     if depth == 0 {
                         let (at, line, line_start) = (self.at, self.line, self.line_start);
@@ -202,6 +210,11 @@ impl<'a> Lexer<'a> {
                 }
             }
         }
+    }
+
+    /// The last comment within or after the record that was just read, with its `;`. Empty if there is none.
+    pub fn comment(&self) -> &'a str {
+        self.comment
     }
 
     fn place(&self) -> Place<'a> {

@@ -141,18 +141,18 @@ finding_codes! {
     // Keys of SkyDNS.
     /// An etcd key's value is not a valid SkyDNS service; only that key is ignored.
     SkyDnsValue = "skydns-value", Error;
-    /// An etcd key maps to an invalid DNS name, or its host is invalid; the affected records are omitted.
+    /// An etcd key or its host is not a valid name, or is not answered as it was probably meant.
     SkyDnsName = "skydns-name", Warning;
     /// An etcd key is outside all configured SkyDNS zones.
     SkyDnsOutside = "skydns-outside", Info;
 
     // Zones.
-    /// A zone file has a syntax error. As a warning: a name that is probably a mistake, such as one without its final
+    /// A zone file has a syntax error. As a warning: a line that is probably a mistake, such as one without its final
     /// dot.
     ZoneSyntax = "zone-syntax", Error;
     /// RDATA is invalid for its type, or an RRset is too large for a DNS message.
     ZoneRdata = "zone-rdata", Error;
-    /// A record outside the zone.
+    /// A record outside the zone. As a warning: the address of a name server in another zone.
     ZoneOutOfZone = "zone-out-of-zone", Error;
     /// The SOA record is missing or duplicated, or names a different zone after a reload.
     ZoneSoa = "zone-soa", Error;

@@ -55,6 +55,9 @@ pub fn host_correction(text: &str) -> Option<String> {
 
 /// Checks a domain name that need not be a host name.
 pub(crate) fn in_name(text: &str) -> Option<Mistake> {
+    if let Some(mistake) = octal_wildcard(text) {
+        return Some(mistake);
+    }
     let shown = shorten(text);
     let plain = text.strip_prefix("*.").unwrap_or(text);
     if plain.contains('*') {
@@ -70,6 +73,13 @@ pub(crate) fn in_name(text: &str) -> Option<Mistake> {
     }
     let help = host_correction(text).unwrap_or_else(|| "remove it, or escape it with a backslash".to_owned());
     Some(Mistake::new(format!("`{shown}` has the character `{unusual}`, which host names cannot have"), help))
+}
+
+/// Recognises a wildcard that was copied from the API of Route 53, which writes `*` in octal.
+pub fn octal_wildcard(text: &str) -> Option<Mistake> {
+    let rest = text.strip_prefix(r"\052").filter(|rest| rest.is_empty() || rest.starts_with('.'))?;
+    let message = r"`\052` is the label `4`, because escapes in DNS are decimal";
+    Some(Mistake::new(message, format!("for a wildcard, write `*{}`", shorten(rest))))
 }
 
 /// Recognises a name that repeats the apex of its zone, as in `www.example.com.example.com`.

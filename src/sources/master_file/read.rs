@@ -20,6 +20,9 @@ use mcdns_model::{
 use super::{Reading, Signing, Versions, file_version};
 use crate::directory::file::{self, MAX_FILE};
 
+/// The start of a zone that a BIND secondary has stored.
+const RAW_FORMAT: &[u8] = b"\0\0\0\x02";
+
 /// Checks that [`read`] can open the file. A directory is accepted here, because `read` reports it as a finding.
 pub fn ensure_readable(path: &Path) -> io::Result<()> {
     if path.is_dir() { Ok(()) } else { file::open(path, true).map(drop) }
@@ -42,6 +45,11 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
             return refused(finding.at(&file, 0, 0), versions);
         }
     };
+    if octets.starts_with(RAW_FORMAT) {
+        let finding = Finding::new(FindingCode::ZoneSyntax, "the file is in BIND's raw format, not a master file");
+        let help = "convert it with `named-compilezone -f raw -F text -o NEW_FILE ZONE FILE`";
+        return refused(finding.at(&file, 0, 0).help(help), versions);
+    }
     let text = match text(&octets) {
         Ok(text) => text,
         Err(error) => {
@@ -64,6 +72,11 @@ pub fn read_with(path: &Path, apex: Option<&OwnerName>, signing: &Signing) -> Re
     versions.stable_sort();
     versions.dedup_by(|later, earlier| later.0 == earlier.0);
     if let Some(finding) = size_error {
+        return refused(finding, versions);
+    }
+    if stated.is_some()
+        && let Some(finding) = assembly::misplaced_soa(&records)
+    {
         return refused(finding, versions);
     }
     let missing = match apex.cloned().or_else(|| assembly::apex_of(&records)) {
@@ -230,6 +243,18 @@ mod tests {
             assert!(text(octets).is_err(), "{}", octets.escape_ascii());
         }
         assert!(text(b"a TXT \"\0\x1a\" ; \0\r\xff\nb TXT c\n").is_ok());
+    }
+
+    #[test]
+    fn a_file_that_is_no_zone_as_it_stands_gets_one_finding_with_the_cause() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let findings = |octets: &[u8]| read_files(&dir, &[("example.com.zone", octets)]).1;
+        assert_eq!(findings(b"\0\0\0\x02\0\0\0\x01"), ["the file is in BIND's raw format, not a master file"]);
+        let at_root =
+            "$ORIGIN .\n@ 60 SOA a. b. 1 2 3 4 5\nexample.com. NS ns.example.net.\nwww.example.com. A 192.0.2.1\n";
+        assert_eq!(findings(at_root.as_bytes()), ["the SOA is at the root, but the NS records are at example.com"]);
+        let root_zone = "$ORIGIN .\n@ 60 SOA a. b. 1 2 3 4 5\ncom. NS ns.\n@ NS ns.\nns. A 192.0.2.1\n";
+        assert_eq!(findings(root_zone.as_bytes()), [""; 0]);
     }
 
     #[test]

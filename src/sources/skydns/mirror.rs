@@ -332,7 +332,9 @@ impl Change {
 fn code_of(fault: &Fault) -> FindingCode {
     match fault {
         Fault::Value(_) => FindingCode::SkyDnsValue,
-        Fault::Key(_) | Fault::Host { .. } => FindingCode::SkyDnsName,
+        Fault::Key(_) | Fault::Host { .. } | Fault::Misspelt(_) | Fault::Wildcard | Fault::HostWithPort(_) => {
+            FindingCode::SkyDnsName
+        }
     }
 }
 

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use mcdns_dns::{NameRef, OwnerName, RecordType, rdata_target};
 use mcdns_model::{
-    check::{Finding, FindingCode, LimitedFindings},
+    check::{Finding, FindingCode, LimitedFindings, mistakes::Mistake},
     collections::CollectBTree as _,
 };
 
-use super::{Tree, found, mistakes};
+use super::{APEX, Tree, found, mistakes};
 use crate::master::{Record, Records};
 
 /// Takes out the records below a DNAME: their names do not exist (RFC 6672 section 2.4).
@@ -109,8 +109,7 @@ impl<'r> Zone<'r> {
             let report = |code, what: &str| {
                 found(code, record, format!("{} {record_type} points to {target}, {what}", record.owner))
             };
-            let is_unknown = self.exact(target.view()).is_none() && self.cut_of(target.view()).is_none();
-            let mistake = if is_unknown { mistakes::in_target(record_type, &target, self.apex) } else { None };
+            let mistake = self.mistake_in_target(number, &target);
             let delegated = match self.tree.cut_of(node) {
                 None => None,
                 Some(cut) if cut == node && record_type == RecordType::NS => Some(cut),
@@ -129,6 +128,22 @@ impl<'r> Zone<'r> {
                 }
             }
         }
+    }
+
+    fn mistake_in_target(&self, number: u32, target: &OwnerName) -> Option<Mistake> {
+        if self.exact(target.view()).is_some() || self.cut_of(target.view()).is_some() {
+            return None;
+        }
+        if let Some(mistake) = mistakes::address_as_target(self.at(number).record_type, target, self.apex) {
+            return Some(mistake);
+        }
+        // A wildcard at the apex also answers for every mistake, so it shows no intent.
+        let is_covered =
+            self.encloser(target.view()) != Some(APEX) && !matches!(self.find(target.view()), Found::Nothing);
+        if is_covered || !self.records.has_relative_target(number as usize) {
+            return None;
+        }
+        mistakes::missing_dot(target, self.apex)
     }
 
     fn has_address(&self, node: u32) -> bool {

@@ -177,13 +177,8 @@ fn an_rrset_is_loaded_whole_or_not_at_all() {
 #[case("example.com", "a CNAME 192.0.2.1.", Some("write `A 192.0.2.1` instead of the CNAME"))]
 #[case("example.com", "a CNAME 2001:db8::1", Some("write `AAAA 2001:db8::1` instead of the CNAME"))]
 #[case("example.com", "a MX 1 192.0.2.1.", Some("point to a host name, and give that name the record `A 192.0.2.1`"))]
-#[case("example.com", "a CNAME www.example.com\n* A 192.0.2.1", Some("did you mean `www.example.com.`?"))]
-#[case("example.com", "a CNAME shop.github.io", Some("did you mean `shop.github.io.`?"))]
-#[case("example.com", "a MX 1 mx.example.net", Some("did you mean `mx.example.net.`?"))]
-#[case("example.com", "a CNAME gw.net\ngw.net A 192.0.2.1", None)]
 #[case("example.com", "a CNAME 192.0.2.1.nip.io.", None)]
-#[case("10.in-addr.arpa", "1.0.0 PTR host.example", Some("did you mean `host.example.`?"))]
-#[case("10.in-addr.arpa", "1.0.0 CNAME 1.0.0.0", None)]
+#[case("10.in-addr.arpa", "1.0.0 CNAME 1.0.0.0.10.in-addr.arpa.", None)]
 fn a_mistaken_target_gets_its_correction(#[case] apex: &str, #[case] lines: &str, #[case] help: Option<&str>) {
     let apex = OwnerName::parse(apex).expect("a name");
     let text = format!("$TTL 60\n@ SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\n{lines}");
@@ -191,6 +186,46 @@ fn a_mistaken_target_gets_its_correction(#[case] apex: &str, #[case] lines: &str
     let (_, findings) = assemble(&apex, records);
     assert!(findings.iter().all(|finding| finding.code == FindingCode::ZoneTarget));
     assert_eq!(findings.iter().filter_map(|finding| finding.help.as_deref()).collect::<Vec<_>>(), help.as_slice());
+}
+
+fn help_for(apex: &str, lines: &str) -> Vec<String> {
+    let apex = OwnerName::parse(apex).expect("a name");
+    let text = format!("$TTL 60\n@ SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\n{lines}");
+    let (records, _) = master::read(&text, &"test.zone".into(), &apex, &mut master::refuse_includes);
+    let (_, findings) = assemble(&apex, records);
+    findings.into_iter().map(|finding| format!("{}: {}", finding.severity, finding.help.expect("help"))).collect()
+}
+
+#[rstest]
+#[case("example.com", "a CNAME www.example.com\n* A 192.0.2.1", Some("www.example.com"))]
+#[case("example.com", "a MX 1 mx.example.net", Some("mx.example.net"))]
+#[case("example.com", "a CNAME _22bb.acm-validations.aws", Some("_22bb.acm-validations.aws"))]
+#[case("example.com", "a CNAME team.example.app\napp A 192.0.2.1", Some("team.example.app"))]
+#[case("example.com", "a CNAME shop.example.co.uk", Some("shop.example.co.uk"))]
+#[case("10.in-addr.arpa", "1.0.0 PTR host.example", Some("host.example"))]
+#[case::in_the_zone("example.com", "a CNAME gw.net\ngw.net A 192.0.2.1", None)]
+#[case::covered("example.com", "a CNAME shop.apps\n*.apps A 192.0.2.1", None)]
+#[case::delegated("2.0.192.in-addr.arpa", "1 CNAME 1.0/25\n0/25 NS ns.example.net.", None)]
+#[case::one_label("example.com", "a CNAME web", None)]
+#[case::absolute("example.com", "a CNAME web.shop.fed.svc.example.com.", None)]
+fn a_relative_target_of_several_labels_that_is_not_in_the_zone_lacks_its_dot(
+    #[case] apex: &str,
+    #[case] lines: &str,
+    #[case] meant: Option<&str>,
+) {
+    let help = meant.map(|meant| format!("warning: did you mean `{meant}.`? If not, write `{meant}.{apex}.`"));
+    assert_eq!(help_for(apex, lines), help.as_slice());
+}
+
+#[rstest]
+#[case(
+    "ns.example.net. A 192.0.2.53",
+    "warning: delete the line; the address of this name server belongs in its own zone"
+)]
+#[case("ns.example.net. TXT a", "error: end the name without a dot, or with `.example.com.`")]
+#[case("www. A 192.0.2.1", "error: end the name without a dot, or with `.example.com.`")]
+fn only_glue_for_another_zone_is_to_be_deleted(#[case] line: &str, #[case] help: &str) {
+    assert_eq!(help_for("example.com", line), [help]);
 }
 
 #[test]
