@@ -31,6 +31,8 @@ pub(crate) enum Notice {
     /// Publishing the name creates this ancestor as an empty non-terminal, so another writer's wildcard no longer
     /// matches there.
     HidesWildcard(OwnerName),
+    /// The name is a wildcard that does not answer for this host, because another writer has a record below it.
+    GapInWildcard { host: OwnerName, record: OwnerName },
     /// A public zone gets this private address.
     PrivateAddress(IpAddr),
     /// The name is a CNAME to this target, because its written targets differ and have private addresses.
@@ -226,6 +228,12 @@ impl Notice {
             Self::HidesWildcard(ancestor) => {
                 (Reason::WildcardHidden, Severity::Warning, hidden(ancestor), wildcard_help)
             }
+            Self::GapInWildcard { host, record } => (
+                Reason::WildcardHidden,
+                Severity::Warning,
+                format!("{name} does not answer at or below {host}, because another writer's {record} exists"),
+                "add that host beside the wildcard",
+            ),
             Self::PrivateAddress(address) => (
                 Reason::PrivateAddress,
                 Severity::Warning,

@@ -479,6 +479,24 @@ async fn target_health_can_be_off_for_one_name(
     assert_eq!(fixture.global(OHIO_LB), format!("{expected}. 100%"));
 }
 
+#[rstest]
+#[case::below_a_host("_33cc.api.apps", true)]
+#[case::beside_the_wildcard("_33cc.apps", false)]
+#[case::below_no_host("mail._domainkey.apps", false)]
+#[case::below_a_published_host("_33cc.pay.apps", false)]
+#[tokio::test]
+async fn a_record_of_another_writer_that_hides_the_wildcard_is_reported(#[case] record: &str, #[case] hides: bool) {
+    let federation = Federation::ingress(&["*.apps.example.com", "pay.apps.example.com"], "a r 52.0.0.1");
+    let fixture = Fixture::new();
+    let validation = RecordSet::new(&format!("{record}.example.com"), "CNAME", 300, &["validation.example.net."]);
+    fixture.service.put_foreign(&fixture.zone, validation);
+    let mut writer = fixture.writer(&json!({}));
+    writer.settle(&federation).await;
+    let notices: String = writer.zone.notices().iter().map(ToString::to_string).collect();
+    assert_eq!(notices.contains("does not answer at or below api.apps.example.com"), hides, "{notices}");
+    assert_eq!(notices.is_empty(), !hides, "{notices}");
+}
+
 #[tokio::test]
 async fn a_private_address_in_a_public_zone_is_reported_while_it_lasts() {
     let federation = Federation::ingress(&["www.example.com"], "a r 10.0.0.1");

@@ -98,6 +98,12 @@ impl AuthoritativeZone {
         self.table.nodes().filter_map(|node| Some((self.owner(node.key())?, node.entry()?)))
     }
 
+    /// The names that have records, in no fixed order.
+    pub fn owners(&self) -> impl Iterator<Item = OwnerName> {
+        let nodes = self.table.nodes().filter(|node| node.rrsets().next().is_some());
+        nodes.filter_map(|node| self.owner(node.key()))
+    }
+
     /// How many names have an entry or lie above one that has.
     pub fn node_count(&self) -> usize {
         self.table.nodes

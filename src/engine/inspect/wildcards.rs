@@ -1,9 +1,10 @@
-//! Finds discovered wildcard names that other host names hide.
+//! Finds discovered wildcard names that other names of their zone hide.
 //!
 //! The wildcard host of a route matches every name below it, but a DNS wildcard stops at any name that exists. For
 //! example, the host `a.b.example.com` makes `b.example.com` an empty non-terminal, so `*.example.com` answers for
 //! neither `b.example.com` nor `c.b.example.com` (RFC 4592 section 2.2.2).
 
+use mcdns_answer::{AuthoritativeZone, Zone};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, Reason, Severity},
@@ -13,26 +14,30 @@ use mcdns_model::{
 use super::Inspector;
 
 impl Inspector<'_> {
-    /// Returns a finding for each empty non-terminal that a host creates and that hides a discovered wildcard.
+    /// Returns a finding for each empty non-terminal that hides a discovered wildcard.
     pub(super) fn wildcard_findings(&self) -> Vec<Finding> {
-        let hosts = || {
-            let records = self.layer.records().iter().filter(|(_, state)| state.globals.is_empty());
-            records.flat_map(|(key, state)| state.names_with_addresses().map(move |name| (key, name)))
-        };
-        let wildcards =
-            hosts().filter(|(key, name)| name.is_wildcard() && self.layer.records()[*key].rules.has_deep_wildcards);
-        let wildcards: SortedMap<OwnerName, _> =
-            wildcards.filter_map(|(key, name)| Some((name.parent()?, (key, name)))).collect();
-        if wildcards.is_empty() {
-            return Vec::new();
+        let mut wildcards = SortedMap::new();
+        for (key, state) in self.layer.records().iter().filter(|(_, state)| state.rules.has_deep_wildcards) {
+            let names = state.names_with_addresses().filter(|name| name.is_wildcard());
+            wildcards.extend(names.filter_map(|name| Some((name.parent()?, (key, name)))));
         }
         let mut hidden = SortedMap::new();
-        for (_, host) in hosts() {
-            for name in std::iter::successors(host.parent(), OwnerName::parent) {
-                if let Some(wildcard) = name.parent().and_then(|parent| wildcards.get(&parent))
-                    && self.layer.claims().single(&name).next().is_none()
-                {
-                    hidden.entry(name).or_insert((host, *wildcard));
+        for zone in self.layer.snapshot().zones().filter_map(Zone::authoritative) {
+            if !wildcards.keys().any(|parent| parent.is_at_or_below(zone.apex())) {
+                continue;
+            }
+            for owner in zone.owners() {
+                for name in std::iter::successors(owner.parent(), OwnerName::parent) {
+                    if let Some(wildcard) = name.parent().and_then(|parent| wildcards.get(&parent))
+                        && self.is_host_without_records(zone, &name)
+                        && !self.is_service_name(&owner)
+                    {
+                        // The zone lists its names in no fixed order.
+                        let (first, _) = hidden.entry(name).or_insert_with(|| (owner.clone(), *wildcard));
+                        if owner < *first {
+                            first.clone_from(&owner);
+                        }
+                    }
                 }
             }
         }
@@ -43,5 +48,18 @@ impl Inspector<'_> {
             finding.at_origin(origin).help(format!("add the hosts {name} and *.{name}")).with_subject(key)
         });
         findings.collect()
+    }
+
+    fn is_host_without_records(&self, zone: &AuthoritativeZone, name: &OwnerName) -> bool {
+        !name.labels().any(|label| label.starts_with(b"_"))
+            && zone.entry(name).is_none()
+            && self.layer.claims().single(name).next().is_none()
+            && self.wildcard_over(name).is_none()
+    }
+
+    /// Whether a name is one of `SERVICE.NAMESPACE.DOMAIN.svc`, below which nobody expects a wildcard to answer.
+    fn is_service_name(&self, name: &OwnerName) -> bool {
+        let state = self.layer.owner_of(name).and_then(|key| self.layer.records().get(&key));
+        state.is_some_and(|state| !state.globals.is_empty())
     }
 }

@@ -374,7 +374,7 @@ reasons! {
         HostWithoutListener = "host-without-listener",
         /// A rule of an IngressRoute matches host names by a regular expression.
         HostPattern = "host-pattern",
-        /// Another host name keeps a wildcard from answering for a name.
+        /// Another name keeps a wildcard from answering for a name.
         WildcardHidden = "wildcard-hidden",
     }
     TargetLeftOut {

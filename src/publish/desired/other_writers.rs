@@ -1,7 +1,10 @@
 //! A zone at a provider may also have records of other writers, such as people or external-dns. This module finds where
 //! mcdns's records would hide theirs or share a name with them.
 
-use std::{collections::HashMap, iter};
+use std::{
+    collections::{BTreeMap, HashMap},
+    iter,
+};
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_plan::{
@@ -25,7 +28,8 @@ pub(super) fn check_other_writers(zone: &ZoneConfig, current: &CurrentZone, desi
         }
         let foreign = current.names.get(owner).and_then(CurrentName::foreign_address_type);
         let wildcard = hidden_wildcard(zone, owner, current, &mut exists);
-        for notice in foreign.map(Notice::ForeignAddresses).into_iter().chain(wildcard) {
+        let gap = gap_in_wildcard(owner, current, &desired.records);
+        for notice in foreign.map(Notice::ForeignAddresses).into_iter().chain(wildcard).chain(gap) {
             desired.notices.entry(owner.clone()).or_default().push(notice);
         }
     }
@@ -58,6 +62,20 @@ fn hidden_wildcard(
     let exists =
         exists.entry(ancestor.clone()).or_insert_with(|| foreign_sets_from(current, &ancestor).next().is_some());
     (!*exists).then(|| if ancestor == *owner { Notice::OverridesWildcard } else { Notice::HidesWildcard(ancestor) })
+}
+
+/// If `owner` is a wildcard, finds a host for which it does not answer because another writer has a record below that
+/// host, such as the validation record of a certificate.
+fn gap_in_wildcard(owner: &OwnerName, current: &CurrentZone, desired: &BTreeMap<OwnerName, Desired>) -> Option<Notice> {
+    let parent = owner.parent().filter(|_| owner.is_wildcard())?;
+    let is_reserved = |label: &[u8]| label.starts_with(b"_") || is_lease_label(label);
+    foreign_sets_from(current, &parent).find_map(|(record, _)| {
+        let mut ancestors = iter::successors(record.parent(), OwnerName::parent);
+        let host = ancestors.find(|name| name.label_count() == owner.label_count())?;
+        let has_records = current.names.contains_key(&host) || desired.contains_key(&host);
+        let is_gap = !has_records && !host.labels().next().is_some_and(is_reserved);
+        is_gap.then(|| Notice::GapInWildcard { host, record: record.clone() })
+    })
 }
 
 /// Holds the removal of mcdns's last addresses from a name where another writer also has addresses. That writer would

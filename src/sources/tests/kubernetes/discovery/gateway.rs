@@ -115,6 +115,27 @@ fn hosts_are_those_shared_with_a_listener(
 }
 
 #[rstest]
+#[case::below_a_host(&["_11aa.pay"], true)]
+#[case::host_with_records(&["_11aa.pay", "pay"], false)]
+#[case::beside_the_wildcard(&["_11aa"], false)]
+#[case::below_no_host(&["mail._domainkey"], false)]
+fn a_dns_endpoint_can_hide_a_wildcard(#[case] names: &[&str], #[case] hides: bool) {
+    let mut files = with_gateway("");
+    files.put(ROUTE, &route("hostnames: ['*.apps.example.com']", EDGE, &[(EDGE, 2)]));
+    let entry = |name| format!("{{dnsName: {name}.apps.example.com, recordType: CNAME, targets: [a.example.net]}}");
+    let entries: Vec<_> = names.iter().map(entry).collect();
+    let endpoint = format!(
+        "{{apiVersion: multiclusterdns.kubefed.io/v1alpha1, kind: DNSEndpoint,
+          metadata: {{name: validation, namespace: shop}}, spec: {{endpoints: [{}]}}}}",
+        entries.join(", ")
+    );
+    files.put("host/validation.yaml", &endpoint);
+    let expected = "does not answer at or below pay.apps.example.com, because _11aa.pay.apps.example.com exists";
+    assert_eq!(files.findings().contains(expected), hides, "{}", files.findings());
+    assert_eq!(files.findings().is_empty(), !hides, "{}", files.findings());
+}
+
+#[rstest]
 #[case::defaults(EDGE, "{group: gateway.networking.k8s.io, kind: Gateway, namespace: shop, name: edge}", "")]
 #[case::section("{name: edge, sectionName: http, port: 80}", "{name: edge, sectionName: http, port: 80}", "")]
 #[case::former_parent("{name: other}", EDGE, "Gateway shop/other has not yet accepted")]
