@@ -117,6 +117,7 @@ fn a_record_object_without_a_selected_service_names_the_label_and_its_command() 
         let checked = federation.output_of(&["check"]);
         let command = format!("`kubectl --context ohio -n shop label --overwrite service web {label}`");
         assert!(checked.contains(&reason) && checked.contains(&command), "{checked}");
+        assert!(checked.contains("the name of its Service; if that is shop/web, label it"), "{checked}");
         let program = Program::run_with(&federation.arguments());
         until_prints(&program, "status", &format!("{reason} since"));
     }

@@ -104,6 +104,11 @@ override commonLabels, so that selectors keep matching, and the object's own lab
 {{- $values := .Values }}
 {{- $own := $values.settings | default dict | deepCopy }}
 {{- include "mcdns.withoutEmpty" $own }}
+{{- range $part := list "publish" "serve" "sources" }}
+{{- if hasKey $values $part }}
+{{- fail (printf "%s is a setting, not a value of the chart; set settings.%s" $part $part) }}
+{{- end }}
+{{- end }}
 {{- range $part, $why := dict "serve" "listenAddresses and ports" "admin" "ports.admin" "probes" "probes.tlsSecret and ports.peers" }}
 {{- if dig $part "listen" "" $own }}
 {{- fail (printf "settings.%s.listen would not match the Service and probes; set %s" $part $why) }}

@@ -87,6 +87,7 @@ const EMPTY: &[&str] = &[
 const UNSUPPORTED: &[&str] = &[
     "settings.admin.listen=0.0.0.0:9090",
     "settings.serve.listen[0]=0.0.0.0:53",
+    "publish.manager=prod",
     "hostReader.create=true,serviceAccount.name=mcdns-reader",
     "settings.probes.listen=0.0.0.0:8443",
     "probes.tlsSecret=tls,probes.vantagePoint=ohio",

@@ -6,7 +6,7 @@
 use std::{cell::OnceCell, collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadRef,
+    NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadKind, WorkloadRef,
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     traffic::{Family, Policy, PolicyStatus, RecordHealth},
@@ -230,17 +230,23 @@ impl<'a> Inspector<'a> {
     }
 
     fn missing_target(&self, target: &RecordId) -> Finding {
-        if target.workload().is_some() {
-            let help = "check the spelling; the workload must be in the policy's namespace, and selected by a source";
-            return warning(Reason::PolicyTargetMissing, format!("no enabled source has found {target}")).help(help);
-        }
-        let workload = WorkloadRef { kind: target.workload_kind(), name: target.name.clone() };
-        let help = if self.records_of_target(&RecordId::of_workload(&workload, None)).next().is_none() {
-            "check the spelling; the record must be in the policy's namespace".to_owned()
+        let (message, kinds, rule) = if target.workload().is_some() {
+            let rule = "the workload must be in the policy's namespace, and selected by a source";
+            (format!("no enabled source has found {target}"), WorkloadKind::ALL, rule)
         } else {
-            format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str())
+            let rule = "the record must be in the policy's namespace";
+            (format!("there is no {target}"), &[target.workload_kind()][..], rule)
         };
-        warning(Reason::PolicyTargetMissing, format!("there is no {target}")).help(help)
+        let mut workloads = kinds.iter().map(|&kind| WorkloadRef { kind, name: target.name.clone() });
+        let help = match workloads.find(|workload| self.is_discovered(workload)) {
+            Some(workload) => format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str()),
+            None => format!("check the spelling; {rule}"),
+        };
+        warning(Reason::PolicyTargetMissing, message).help(help)
+    }
+
+    fn is_discovered(&self, workload: &WorkloadRef) -> bool {
+        self.records_of_target(&RecordId::of_workload(workload, None)).next().is_some()
     }
 
     /// Adds the findings about the parts of a policy that have no effect on a record that it governs.

@@ -200,6 +200,11 @@ impl<'a> NamePlanner<'a> {
         for (wanted, existing, ownership) in blocked {
             self.skip(if self.may_replace(ownership) {
                 SkipReason::Unpublishable(format!("{wanted}: it cannot coexist with the {existing} records that stay"))
+            } else if *ownership == Ownership::Unowned && is_cname(wanted) && !leads_to_addresses(existing) {
+                // Adoption is no cure, because it would delete those records.
+                SkipReason::Unpublishable(format!(
+                    "{wanted}: another writer has {existing} records here; move them, or use another name"
+                ))
             } else if is_partial && !ADDRESS_TYPES.contains(&wanted) {
                 SkipReason::Unpublishable(format!("{wanted}: {}", SkipReason::NotOurs(ownership.clone())))
             } else {
@@ -309,6 +314,10 @@ fn families(group: &Group) -> BTreeSet<RecordType> {
 
 fn is_cname(record_type: RecordType) -> bool {
     record_type == RecordType::CNAME
+}
+
+fn leads_to_addresses(record_type: RecordType) -> bool {
+    is_cname(record_type) || ADDRESS_TYPES.contains(&record_type)
 }
 
 /// True if two owners cannot hold these types at one name: a family has one owner, and a CNAME excludes every other

@@ -217,6 +217,13 @@ fn incomplete_addresses_delay_no_other_type(#[case] existing: &str, #[case] afte
 }
 
 #[test]
+fn records_that_adoption_would_only_delete_are_named() {
+    let why = |existing| planned(existing, "www CNAME web.test.", Policy::Sync, false).skipped.remove(0).why;
+    assert!(why("www TXT text").to_string().contains("another writer has TXT records here"));
+    assert_eq!(why("www A 192.0.2.1"), SkipReason::NotOurs(Ownership::Unowned));
+}
+
+#[test]
 fn text_from_users_cannot_become_markup_or_control_a_terminal() {
     let text = "\u{1b}[2J<img>`|\r\n#[a](b)";
     let mut plan =

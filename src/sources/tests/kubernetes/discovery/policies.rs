@@ -99,7 +99,7 @@ fn a_target_covers_the_hosts_of_its_workload_as_they_come_and_go() {
     put_policy(&mut files, "b", "Ingress web", "failover: {tiers: [{clusters: [ohio]}]}");
     put_policy(&mut files, "c", "HTTPRoute web", "");
     let taken = "Ingress shop/web is governed by TrafficPolicy shop/a";
-    assert_has(&files.findings(), &[taken, "no enabled source has found HTTPRoute shop/web"]);
+    assert_has(&files.findings(), &[taken, "no enabled source has found HTTPRoute shop/web", "write `kind: Ingress`"]);
     files.remove("host/policy-a.yaml");
     files.wait(1);
     assert_eq!(files.addresses("b.example.com"), [OHIO]);
