@@ -97,6 +97,10 @@ impl Translator<'_> {
         if set.identifier.as_ref().is_some_and(|identifier| identifier.len() > MAX_IDENTIFIER) {
             return Err(format!("it is longer than {MAX_IDENTIFIER} characters"));
         }
+        // XML cannot carry most of them.
+        if set.identifier.as_ref().is_some_and(|identifier| identifier.contains(char::is_control)) {
+            return Err("it has a control character".to_owned());
+        }
         let properties = take_policy(rest, origin, self.unlisted_locations)?;
         let plain = RecordSet { properties, ..set.clone() };
         if let (None, Some(policy)) = (&plain.identifier, policy(&plain)) {

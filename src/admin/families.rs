@@ -7,6 +7,7 @@
 //! A component counts without the Prometheus crate, and registers a function that reads its counters. Labels must be
 //! bounded: a transport, a zone, an RCODE; never an owner name, an address of a client or an error text.
 
+use mcdns_model::check::OneLine;
 use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 
 /// The families gathered for one request.
@@ -107,7 +108,7 @@ fn pairs(labels: &[(&str, &str)]) -> Vec<LabelPair> {
     let pair = |(name, value): &(&str, &str)| {
         let mut pair = LabelPair::default();
         pair.set_name((*name).to_owned());
-        pair.set_value((*value).to_owned());
+        pair.set_value(OneLine(value).to_string());
         pair
     };
     labels.iter().map(pair).collect()
@@ -124,14 +125,14 @@ mod tests {
         let mut families = Families::default();
         families.counter("mcdns_a_total", "A").value(&[("kind", "x")], 1);
         families.gauge("mcdns_nothing", "Never shown");
-        families.counter("mcdns_a_total", "A").value(&[("kind", "y\"\n")], 2);
+        families.counter("mcdns_a_total", "A").value(&[("kind", "y\"\u{1b}")], 2);
         let buckets = Buckets { bounds: &[0.5, 1.0], counts: &[3, 2, 1], sum: 4.5 };
         families.histogram("mcdns_b_seconds", "B").buckets(&[], buckets);
         let text =
             TextEncoder::new().encode_to_string(&families.gathered().collect::<Vec<_>>()).expect("an exposition");
         let expected = "\
             # HELP mcdns_a_total A\n# TYPE mcdns_a_total counter\n\
-            mcdns_a_total{kind=\"x\"} 1\nmcdns_a_total{kind=\"y\\\"\\n\"} 2\n\
+            mcdns_a_total{kind=\"x\"} 1\nmcdns_a_total{kind=\"y\\\"\\\\u{1b}\"} 2\n\
             # HELP mcdns_b_seconds B\n# TYPE mcdns_b_seconds histogram\n\
             mcdns_b_seconds_bucket{le=\"0.5\"} 3\nmcdns_b_seconds_bucket{le=\"1\"} 5\n\
             mcdns_b_seconds_bucket{le=\"+Inf\"} 6\nmcdns_b_seconds_sum 4.5\nmcdns_b_seconds_count 6\n";

@@ -17,6 +17,7 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressStyle, WeakProgressBar};
 use mcdns_kube_client::may_be_prompting;
+pub(crate) use mcdns_model::check::shell_word as quote;
 use mcdns_model::check::{Finding, OneLine, Severity, escape_invisible};
 pub use mcdns_runtime::plural;
 use serde::Serialize;
@@ -247,17 +248,6 @@ fn animate(spinner: &WeakProgressBar) {
             bar.tick();
         }
     }
-}
-
-/// Quotes an argument for a POSIX shell, unless it has only safe characters.
-pub(crate) fn quote(argument: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@".contains(character);
-    if !argument.is_empty() && argument.chars().all(is_plain) { argument.to_owned() } else { always_quote(argument) }
-}
-
-/// Quotes an argument for a POSIX shell.
-pub(crate) fn always_quote(argument: &str) -> String {
-    format!("'{}'", argument.replace('\'', r"'\''"))
 }
 
 /// An error with its causes on one line, followed by the help texts of all parts.

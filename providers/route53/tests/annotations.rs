@@ -293,6 +293,7 @@ async fn prefer_cname_applies_to_sets_without_the_annotation_alias() {
 
 #[rstest]
 #[case::weight("aws-weight=1", "aws-weight=256", "the annotation aws-weight is `256`; write 0 to 255")]
+#[case::control_character("aws-weight=1", "aws-weight=1 set-identifier=c\u{1b}", "has a control character")]
 #[case::two_kinds("aws-weight=1", "aws-weight=1 aws-region=us-east-2", "both weighted and latency routing")]
 #[tokio::test]
 async fn a_mistake_leaves_the_records_as_they_are(#[case] blue: &str, #[case] green: &str, #[case] expected: &str) {

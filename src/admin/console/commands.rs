@@ -85,6 +85,12 @@ mod tests {
     }
 
     #[test]
+    fn a_page_has_no_character_that_hides_or_reorders_text() {
+        let page = crate::console::finish(&prose("1\u{202e}0\n\u{1b}[31m"), None);
+        assert_eq!(page.0, "1\\u{202e}0\n\\u{1b}[31m");
+    }
+
+    #[test]
     fn a_command_is_followed_by_a_button_with_its_escaped_text() {
         let command = "kubectl get &quot;&lt;a&gt;&quot;";
         let button = copy_button(command).0;

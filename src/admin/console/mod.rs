@@ -18,7 +18,7 @@ mod publishers;
 mod what_if;
 mod widgets;
 
-use std::sync::Arc;
+use std::{net::SocketAddr, sync::Arc};
 
 use axum::{
     Router,
@@ -27,7 +27,8 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{MethodRouter, get},
 };
-use maud::html;
+use maud::{Markup, PreEscaped, html};
+use mcdns_model::check::OneLine;
 use serde::de::DeserializeOwned;
 
 pub(crate) use self::widgets::abridged;
@@ -81,7 +82,14 @@ pub(crate) fn is_asset(path: &str) -> bool {
 
 /// Renders an error page without any data about the federation, because the caller may not be allowed to read it.
 pub(crate) fn refusal(error: &ApiError) -> Response {
-    error.respond(commands::complete(&layout::document(&error_view(error), None, &html! {}), None))
+    error.respond(finish(&layout::document(&error_view(error), None, &html! {}), None))
+}
+
+/// Completes the commands of a page, and escapes the characters that could hide or reorder its text.
+fn finish(page: &Markup, admin: Option<SocketAddr>) -> Markup {
+    let page = commands::complete(page, admin);
+    let lines: Vec<String> = page.0.split('\n').map(|line| OneLine(line).to_string()).collect();
+    PreEscaped(lines.join("\n"))
 }
 
 /// Builds a URL from a path and query parameters. Parameters with an empty value are omitted.
@@ -143,7 +151,7 @@ where
             (outages)
         };
         let address = if admin.host.is_none() { admin.address } else { None };
-        let document = |view: &View| commands::complete(&layout::document(view, Some(section), &banners), address);
+        let document = |view: &View| finish(&layout::document(view, Some(section), &banners), address);
         match view {
             Ok(view) => document(&view).into_response(),
             Err(error) => {

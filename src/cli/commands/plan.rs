@@ -31,7 +31,7 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
     };
     // The server confirms an applied plan in text, whatever the format.
     let is_yaml = arguments.output == PlanOutput::Yaml && !arguments.apply;
-    let text = if is_yaml { Notation::Yaml.translate(answer.text)? } else { answer.text };
+    let text = if is_yaml { Notation::Yaml.translate(&answer.text)? } else { answer.text };
     output.print(&text)?;
     if arguments.directory.is_none() && !arguments.apply && !settings.publish.value.to.is_empty() {
         output.say("this plan uses the running server's settings; to review others: mcdns plan DIR --settings FILE");

@@ -222,12 +222,7 @@ impl Flags {
 }
 
 fn append(command: String, (flag, value): &(&str, String)) -> String {
-    command + " " + flag + " " + &shell_word(value)
-}
-
-fn shell_word(value: &str) -> String {
-    let is_plain = value.chars().all(|one| one.is_ascii_alphanumeric() || "-_./:@".contains(one));
-    if is_plain { value.to_owned() } else { format!("'{}'", value.replace('\'', r"'\''")) }
+    command + " " + flag + " " + &mcdns_model::check::shell_word(value)
 }
 
 #[cfg(test)]

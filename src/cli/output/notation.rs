@@ -2,15 +2,17 @@
 //!
 //! The YAML is translated from the JSON text, so both have the same data in the same order.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 
 use anyhow::Result;
+use mcdns_model::check::{escape_invisible, is_invisible};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{MapAccess, Visitor},
     ser::Error as _,
 };
 use serde_json::{Value, value::RawValue};
+use serde_saphyr::DoubleQuoted;
 
 /// The syntax of machine-readable output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,14 +24,14 @@ pub(crate) enum Notation {
 impl Notation {
     /// Returns one document, which ends with a line break.
     pub(crate) fn format(self, data: &impl Serialize) -> Result<String> {
-        self.translate(serde_json::to_string_pretty(data)? + "\n")
+        self.translate(&(serde_json::to_string_pretty(data)? + "\n"))
     }
 
     /// Returns a JSON document in this notation.
-    pub(crate) fn translate(self, json: String) -> Result<String> {
+    pub(crate) fn translate(self, json: &str) -> Result<String> {
         match self {
-            Self::Json => Ok(json),
-            Self::Yaml => Ok(serde_saphyr::to_string(&serde_json::from_str::<Node<'_>>(&json)?)?),
+            Self::Json => Ok(escape_invisible(json).into_owned()),
+            Self::Yaml => Ok(escape_yaml(&serde_saphyr::to_string(&serde_json::from_str::<Node<'_>>(json)?)?)),
         }
     }
 
@@ -38,6 +40,35 @@ impl Notation {
         match self {
             Self::Json => "",
             Self::Yaml => "---\n",
+        }
+    }
+}
+
+/// Escapes invisible characters. [`Text`] has put them in double quotes, where the escapes keep their value.
+fn escape_yaml(yaml: &str) -> String {
+    let mut escaped = String::with_capacity(yaml.len());
+    for character in yaml.chars() {
+        if is_invisible(character) {
+            // Writing to a string cannot fail.
+            _ = write!(escaped, "\\U{:08x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
+}
+
+/// A key or a string.
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Text(String);
+
+impl Serialize for Text {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.0.contains(is_invisible) {
+            DoubleQuoted(&self.0).serialize(serializer)
+        } else {
+            self.0.serialize(serializer)
         }
     }
 }
@@ -63,7 +94,10 @@ impl Serialize for Node<'_> {
             // The parser of `serde_json` may change the last digit.
             return serializer.serialize_f64(text.parse::<f64>().map_err(S::Error::custom)?);
         }
-        scalar.serialize(serializer)
+        match scalar {
+            Value::String(text) => Text(text).serialize(serializer),
+            other => other.serialize(serializer),
+        }
     }
 }
 
@@ -71,7 +105,7 @@ impl Serialize for Node<'_> {
 struct FieldsVisitor;
 
 impl<'de> Visitor<'de> for FieldsVisitor {
-    type Value = Vec<(String, Node<'de>)>;
+    type Value = Vec<(Text, Node<'de>)>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object")
@@ -95,10 +129,19 @@ mod tests {
     #[test]
     fn yaml_keeps_the_order_and_the_types_of_json() {
         let json = r#"{"z": "no", "1": ["1e3", "null", null, true, 7], "share": 33.33333333333333, "a": {}}"#;
-        let yaml = Notation::Yaml.translate(json.to_owned()).expect("YAML");
+        let yaml = Notation::Yaml.translate(json).expect("YAML");
         let expected =
             "z: \"no\"\n\"1\":\n- \"1e3\"\n- \"null\"\n- null\n- true\n- 7\nshare: 33.33333333333333\na: {}\n";
         assert_eq!(yaml, expected);
+    }
+
+    #[test]
+    fn invisible_characters_are_escaped_and_keep_their_value() {
+        let data = json!({"value": ["1\u{202e}0", "a\n\u{e0041}"]});
+        for notation in [Notation::Json, Notation::Yaml] {
+            assert!(notation.format(&data).expect("a document").is_ascii());
+        }
+        assert_eq!(serde_json::from_str::<Value>(&Notation::Json.format(&data).expect("JSON")).expect("JSON"), data);
     }
 
     #[test]
@@ -120,6 +163,8 @@ mod tests {
             "\"",
             "\u{1b}",
             "<<",
+            "\u{202e}",
+            "\u{e0041}",
             long.as_str(),
         ];
         for first in parts {

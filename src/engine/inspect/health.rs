@@ -5,7 +5,7 @@
 
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
-    check::{Cause, Finding, Reason, Severity},
+    check::{Cause, Finding, Reason, Severity, shell_word},
     collections::StableSort as _,
     traffic::{Policy, PoolState, Weights},
 };
@@ -36,10 +36,10 @@ impl Inspector<'_> {
                 let pools = state.usage.pools_by_set();
                 let has_set = pools.iter().any(|pool| pool.object.as_deref() == Some(key));
                 let names = if has_set { view.claimed_names(key) } else { view.summary_of(key)?.names };
-                let name = names.iter().find(|name| view.supplies(key, name))?.to_string();
-                let quote = if name.starts_with('*') { "'" } else { "" };
+                let name = names.iter().find(|name| view.supplies(key, name))?;
+                let name = shell_word(&name.to_string());
                 let action = finding.help.as_deref().unwrap_or("restore it there");
-                let help = format!("{action}; `mcdns explain {quote}{name}{quote}` shows the reason for each cluster");
+                let help = format!("{action}; `mcdns explain {name}` shows the reason for each cluster");
                 Some(finding.help(help).with_subject(key).at_origin(origin_of(view.facts.record_object(key))))
             });
             found.collect()

@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, WorkloadKind,
-    check::{Finding, Reason},
+    check::{Finding, Reason, shell_word},
     discovery::UNREADY_ANNOTATION,
     steering::Terms,
     traffic::{PoolState, WhenNone},
@@ -71,19 +71,23 @@ impl Inspector<'_> {
             clusters.iter().take(MAX_COMMANDS).map(|cluster| format!("`kubectl --context {cluster} {arguments}`"));
         let commands = commands.collect::<Vec<_>>().join(", ");
         let others = if clusters.len() > MAX_COMMANDS { ", and likewise in the others" } else { "" };
-        Finding::new(Reason::NoUsableTarget, message)
-            .help(format!("label it in each cluster that has it: run {commands}{others}"))
+        Finding::new(Reason::NoUsableTarget, message).help(format!(
+            "a record needs the namespace and the name of its {kind}; if that is {}, label it in each cluster that has \
+             it: run {commands}{others}",
+            key.name
+        ))
     }
 
     fn general_help(&self, key: &RecordId, state: &RecordState) -> String {
         let Some(first) = state.claims().first() else {
             return format!("`mcdns explain {}` shows why it has no name", key.name);
         };
+        let name = shell_word(&first.name.to_string());
         if self.traffic.failbacks().pin_in_force(key).is_some() {
-            return format!("promote or repair the pinned cluster; `mcdns explain {}` shows its state", first.name);
+            return format!("promote or repair the pinned cluster; `mcdns explain {name}` shows its state");
         }
         let advice = self.layer.model().workload(key).and_then(|workload| self.idle_advice(workload));
-        format!("`mcdns explain {}` shows the reason for each cluster{}", first.name, advice.unwrap_or_default())
+        format!("`mcdns explain {name}` shows the reason for each cluster{}", advice.unwrap_or_default())
     }
 
     /// Returns further help for a workload that has a load balancer without a ready endpoint.

@@ -54,7 +54,7 @@ fn is_unprintable(character: char) -> bool {
 }
 
 /// C1 controls, line separators, and the format characters that hide or reorder text (Unicode UAX #9).
-fn is_invisible(character: char) -> bool {
+pub fn is_invisible(character: char) -> bool {
     matches!(
         u32::from(character),
         0x7f..=0x9f | 0xad | 0x61c | 0x180e | 0x200b..=0x200f | 0x2028..=0x202e | 0x2060..=0x206f | 0xfeff | 0xfff9..=0xfffb | 0xe_0000..=0xe_007f
@@ -75,6 +75,15 @@ pub fn escape_invisible(text: &str) -> Cow<'_, str> {
         }
     }
     escaped.into()
+}
+
+/// Quotes an argument for a POSIX shell, unless it has only safe characters.
+pub fn shell_word(argument: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@".contains(character);
+    if !argument.is_empty() && argument.chars().all(is_plain) {
+        return argument.to_owned();
+    }
+    format!("'{}'", argument.replace('\'', r"'\''"))
 }
 
 /// Truncates a value from an object or a file, so that a message can quote it.

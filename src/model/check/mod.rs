@@ -15,5 +15,5 @@ pub use code::{FindingCode, Severity};
 pub use columns::{EventRule, OutageRank, Topic};
 pub use finding::{Cause, Finding, Place, Retained, hints};
 pub use limit::LimitedFindings;
-pub use messages::{OneLine, causes, escape_invisible, nearest, said, shorten, suggestion};
+pub use messages::{OneLine, causes, escape_invisible, is_invisible, nearest, said, shell_word, shorten, suggestion};
 pub use reason::Reason;

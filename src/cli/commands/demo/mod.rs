@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use self::backends::Backend;
 use super::Outcome;
 use crate::{
-    output::{Output, always_quote},
+    output::Output,
     settings::{Flags, Settings},
 };
 
@@ -131,5 +131,5 @@ fn next_steps(
 
 /// Quotes a path for a POSIX shell.
 fn quote(path: &Path) -> String {
-    always_quote(&path.to_string_lossy())
+    mcdns_model::check::shell_word(&path.to_string_lossy())
 }
