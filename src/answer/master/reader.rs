@@ -1,6 +1,6 @@
 //! Reads a master file record by record.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{
     NameRef, OwnerName, RecordType, Ttl,
@@ -79,7 +79,7 @@ pub(super) struct Reader<'r, 'i> {
     /// Why the whole text is refused.
     pub(super) refusal: Option<Finding>,
     /// The names that have a warning about a provider's comment.
-    pub(super) commented: HashSet<OwnerName>,
+    pub(super) commented: BTreeSet<OwnerName>,
     /// Reused for the data of every record.
     rdata: Vec<u8>,
     pub(super) include: &'r mut Loader<'i>,
@@ -133,7 +133,7 @@ impl<'r, 'i> Reader<'r, 'i> {
             files: vec![file.clone()],
             budget: Budget::default(),
             refusal: None,
-            commented: HashSet::new(),
+            commented: BTreeSet::new(),
             rdata: Vec::with_capacity(512),
             include,
         }

@@ -24,7 +24,7 @@ use std::{
     borrow::Cow,
     cell::LazyCell,
     collections::{
-        HashSet,
+        BTreeSet,
         btree_map::{self, BTreeMap},
     },
 };
@@ -198,7 +198,7 @@ fn find_outside(apex: &OwnerName, records: &Records, findings: &mut LimitedFindi
     let mut last: Option<(u32, bool)> = None;
     let name_servers = LazyCell::new(|| {
         let targets = ns_records(records).filter_map(|record| rdata_target(RecordType::NS, record.rdata));
-        targets.collect::<HashSet<_>>()
+        targets.collect_btree::<BTreeSet<_>>()
     });
     for number in 0..records.len() {
         let place = records.owner_place(number);

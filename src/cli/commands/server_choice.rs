@@ -13,7 +13,7 @@ use mcdns_config::Settings;
 use super::{admin_port::AdminPort, kube_clients, live};
 use crate::{
     args::{Host, ServerFlags, command_line::CommandLine},
-    output::Output,
+    output::{Output, quote},
 };
 
 /// The flags and settings that select the server.
@@ -180,7 +180,7 @@ impl Flags {
 
     fn complete_own(&self, arguments: &str) -> String {
         if let Some((_, address)) = self.0.iter().find(|(flag, _)| *flag == "--admin") {
-            return advice::with_address(arguments, &shell_word(address));
+            return advice::with_address(arguments, &quote(address));
         }
         if arguments.contains("CONTEXT") || arguments.contains(advice::ONE_SERVER) {
             return arguments.to_owned();
@@ -222,7 +222,7 @@ impl Flags {
 }
 
 fn append(command: String, (flag, value): &(&str, String)) -> String {
-    command + " " + flag + " " + &mcdns_model::check::shell_word(value)
+    command + " " + flag + " " + &quote(value)
 }
 
 #[cfg(test)]

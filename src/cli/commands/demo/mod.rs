@@ -131,5 +131,5 @@ fn next_steps(
 
 /// Quotes a path for a POSIX shell.
 fn quote(path: &Path) -> String {
-    mcdns_model::check::shell_word(&path.to_string_lossy())
+    format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
 }

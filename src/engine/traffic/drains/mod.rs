@@ -17,7 +17,6 @@ use std::{
     sync::Arc,
 };
 
-use super::evaluation::DrainResult;
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     Object, RecordId, Timestamp,
@@ -29,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use self::scope::RecordSelector;
 pub use self::sites::{AppliedDrain, SharedDrain};
 pub(crate) use self::{advance::DrainInputs, record::RecordDrains, scope::DrainScope};
-use super::{LayeredRecord, RemainingAddress, Traffic};
+use super::{LayeredRecord, RemainingAddress, Traffic, evaluation::DrainResult};
 use crate::store::ViewedModel;
 
 /// All drains, by name.
