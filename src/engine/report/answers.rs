@@ -12,6 +12,7 @@ use mcdns_model::{
 
 use super::WorkloadReport;
 use crate::{
+    PoolRole,
     layer::{LayerReader, WantedContent},
     options::TrafficOptions,
     traffic::{AudienceResult, Coverage, Evaluation, RemainingAddress, remaining_addresses},
@@ -44,6 +45,8 @@ pub(crate) struct RecordAnswers {
     pub(crate) levels: SortedMap<OwnerName, Coverage>,
     /// The clusters and external targets that have the workload.
     pub(crate) clusters: BTreeSet<ClusterName>,
+    /// The clusters and external targets that are healthy, and would answer if the others failed.
+    pub(crate) standbys: BTreeSet<ClusterName>,
     /// The records that serve one host name together, if this record answers for all of them.
     pub(crate) members: Vec<RecordId>,
     pub(crate) ttl: Ttl,
@@ -89,6 +92,9 @@ impl WorkloadReport {
             checked: checked_pools(evaluation, options),
             ..RecordAnswers::default()
         };
+        let pools = layer.records().get(key).map_or(&[][..], |state| state.usage.pools_by_set());
+        let standbys = pools.iter().filter(|pool| pool.can_answer && pool.role() == PoolRole::Standby);
+        record.standbys.extend(standbys.map(|pool| pool.id.cluster.clone()));
         for (name, at) in names.iter().filter(|(name, _)| is_own(name)) {
             let is_level = matches!(at, Coverage::Level { .. });
             if is_level && general.answering_indices(at).is_empty() {

@@ -126,14 +126,16 @@ impl RecordChange<'_> {
         let before = &self.pools(self.before, audience);
         let after = &self.pools(self.after, audience);
         let is_kept = pools_in(after).any(|pool| self.removed.contains(pool));
-        if !is_kept && before.keys().eq(after.keys()) {
+        let is_lost = self.is_lost(after, &Family::ALL);
+        // A cluster in its grace period is in the answers before and after, but its standby would have taken over.
+        let loses_standby = is_lost && audience.1 == Clients::Others && !self.before.standbys.is_disjoint(self.removed);
+        if !is_kept && !loses_standby && before.keys().eq(after.keys()) {
             return None;
         }
         let lost_family = Family::ALL.into_iter().find(|family| {
             let had_removed = before.keys().any(|(pool, other)| other == family && self.removed.contains(pool));
             had_removed && self.is_lost(after, &[*family])
         });
-        let is_lost = self.is_lost(after, &Family::ALL);
         let outcome = if is_lost || lost_family.is_some() {
             SimulatedOutcome::NoHealthyTarget
         } else if is_kept {

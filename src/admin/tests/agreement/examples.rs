@@ -105,6 +105,26 @@ fn a_drain_that_moves_some_clients_is_not_paused_by_another_workload() {
 }
 
 #[test]
+fn a_preview_warns_of_losing_the_standby_of_a_cluster_in_its_grace_period() {
+    let steering = Steering::Policy(Spec { tiers: 1, ..Spec::default() });
+    for (events, is_lost) in [(&[Event::ClusterReady(A, false)][..], true), (&[], false)] {
+        let judge = after(steering, &two_clusters(), events);
+        let preview = judge.server.preview(Action::Cordon, C);
+        let global = preview.names.iter().find(|row| row.name == judge.name());
+        assert_eq!(global.map(|row| row.outcome), is_lost.then_some(SimulatedOutcome::NoHealthyTarget));
+    }
+}
+
+#[test]
+fn the_clients_of_a_rule_without_a_pool_are_promised_no_fallback() {
+    let steering = Steering::Policy(Spec { rule: Some(WhenDown::Stay), ..Spec::default() });
+    let judge = after(steering, &[A, B].map(|cluster| Instance::new(cluster, 1)), &[Event::Act(Action::Cordon, B)]);
+    let state = judge.server.state();
+    let engine = state.engine().inspect().for_client(state.clients(), Some(OFFICE_CLIENT));
+    assert_eq!(engine.explain(&judge.name()).record.unwrap().holds, "nothing: no pool answers this client");
+}
+
+#[test]
 fn a_preview_counts_the_names_that_fall_back() {
     let judge = after(Steering::None, &[Instance::new(A, 1)], &[]);
     let preview = judge.server.preview(Action::Cordon, A);

@@ -200,15 +200,15 @@ impl Judge {
                         }
                     }
                     (false, false) if !is_faulty && !cluster.is_cordoned && !cluster.has_drain => {
-                        let mut better = served.iter().filter(|other| workload.rank(**other) < workload.rank(index));
+                        let is_better = |other: &usize| workload.rank(*other) < workload.rank(index);
                         let has_drain =
                             |other: &usize| self.server.clusters[workload.instances[*other].cluster].has_drain;
-                        if better.clone().any(|other| !has_drain(other)) {
-                            seen.left.remove(&index);
-                            seen.may_have_left.remove(&index);
-                        } else if better.next().is_some() && seen.left.remove(&index) {
-                            // It is a standby unless the drain has begun to move traffic.
-                            seen.may_have_left.insert(index);
+                        if served.iter().any(is_better) {
+                            let had_left = seen.left.remove(&index) | seen.may_have_left.remove(&index);
+                            // A better pool that is being drained, or has only one address family back, may need it.
+                            if had_left && served.iter().any(|other| has_drain(other) || !is_better(other)) {
+                                seen.may_have_left.insert(index);
+                            }
                         }
                     }
                     _ => {}
