@@ -345,6 +345,9 @@ impl Inspector<'_> {
         let holds = match state.and_then(|state| state.wanted(name)) {
             _ if report.is_steered_at(name, &coverage) && !self.layer.is_reserved(name) => {
                 match at_name.pools.iter().filter(|answer| answer.outcome.is_used()).count() {
+                    0 if !matches!(coverage, Coverage::Level { .. }) => {
+                        "nothing: no pool answers this client".to_owned()
+                    }
                     0 => "empty, falls back by CNAME to the level above".to_owned(),
                     used => format!("addresses of {used} of {} pools", at_name.candidates().count()),
                 }

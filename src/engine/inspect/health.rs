@@ -155,10 +155,12 @@ impl Inspector<'_> {
         let faulty = pools.iter().filter(|pool| pool.fault.is_some());
         let preferred: Vec<_> = faulty.clone().filter(|pool| pool.rank < active).collect();
         let standbys: Vec<_> = pools.iter().filter(|pool| pool.rank > active).collect();
+        // A pool that has failed for one address family still serves the other.
+        let successors = used.filter(|pool| pool.rank == active || pool.fault.is_none());
         let (reason, what, mut causes) = if state.usage.state() == NameState::FailedOver && !preferred.is_empty() {
             (
                 Reason::FailedOver,
-                format!("failed over to {}: ", abridged_list(used.map(|pool| pool.id.to_string()), ", ")),
+                format!("failed over to {}: ", abridged_list(successors.map(|pool| pool.id.to_string()), ", ")),
                 preferred,
             )
         } else if !standbys.is_empty() && standbys.iter().all(|pool| pool.fault.is_some() && !pool.can_answer) {

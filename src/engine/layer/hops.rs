@@ -145,7 +145,10 @@ impl Context<'_> {
                     format!("{} stays in the answer because no other cluster can serve, but {why}", pool.label());
                 Finding::new(Reason::HopDown, message).help(format!(
                     "`mcdns explain {}` shows the path to the Pods in each cluster",
-                    computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| shell_word(&claim.name.to_string()))
+                    computed
+                        .claims
+                        .first()
+                        .map_or_else(|| "NAME".to_owned(), |claim| shell_word(&claim.name.to_string()))
                 ))
             }));
         }
