@@ -12,10 +12,10 @@ use mcdns_model::{
 };
 
 use super::Inspector;
-use crate::adapters::Workload;
-
-/// How many findings of a policy get a suggestion. Computing one visits all pools.
-const MAX_SUGGESTIONS: usize = 10;
+use crate::{
+    adapters::Workload,
+    finding_cap::{FindingCap, MAX_PER_CAUSE},
+};
 
 /// One entry of a policy's tiers, client rules, weights or `targetRefs`.
 #[derive(Clone, Copy)]
@@ -63,7 +63,7 @@ impl Inspector<'_> {
     /// Returns a finding for each reference to pools that has no match, with the reason of its condition.
     pub(super) fn unmatched_references(&self, policy: &Policy) -> Vec<(&'static str, Finding)> {
         let known = self.known_names(policy);
-        let mut findings = Vec::new();
+        let mut findings = FindingCap::new(MAX_PER_CAUSE, "findings of this kind about this policy");
         for unknown in references(policy).filter(|one| !known.contains(one.referent)) {
             let (condition, reason) = match unknown.referent {
                 Referent::Pool(_) => ("UnknownCluster", Reason::NoSuchCluster),
@@ -73,15 +73,12 @@ impl Inspector<'_> {
                 // `check_target` reports it.
                 Referent::Target(_) => continue,
             };
-            let help = if findings.len() < MAX_SUGGESTIONS {
-                known.suggest(unknown.referent)
-            } else {
-                "correct or remove it".to_owned()
-            };
-            findings
-                .push((condition, Finding::new(reason, unknown.describe_unknown()).field(unknown.field()).help(help)));
+            findings.add((condition, reason), || {
+                let finding = Finding::new(reason, unknown.describe_unknown()).field(unknown.field());
+                finding.help(known.suggest(unknown.referent))
+            });
         }
-        findings
+        findings.finish().map(|((condition, _), finding)| (condition, finding)).collect()
     }
 
     pub(super) fn known_names<'p>(&'p self, policy: &'p Policy) -> KnownNames<'p> {

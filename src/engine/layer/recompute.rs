@@ -296,7 +296,7 @@ impl Layer {
             before.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, key, traffic));
         }
         step.traffic.register(self.scope.id, key, state.as_mut().and_then(|state| state.traffic.as_deref_mut()));
-        if let Some(state) = &state {
+        if let Some(state) = &mut state {
             if !keeps_claims {
                 self.add_claims(step, state);
             }
@@ -345,7 +345,7 @@ impl Layer {
             Target::HostName(host) => Some(host.clone()),
             Target::Address(_) => None,
         });
-        let hosts =
+        let hosts: BTreeSet<_> =
             hosts.chain(context.deciding_hosts(workload)).chain(self.scope.replacements.hosts(key)).collect_btree();
         // A record without an address in the view leaves its name to another record of its namespace. At a host name
         // that several records serve together, only the holder's records may do so. So a record of another namespace, a
@@ -380,7 +380,7 @@ impl Layer {
             claims,
             wanted,
             named_target,
-            hosts,
+            hosts: hosts.into_iter().collect(),
             unresolved,
             rules,
             findings,
@@ -412,19 +412,15 @@ impl Layer {
         }
     }
 
-    fn add_hosts(&mut self, key: &RecordId, state: &RecordState) {
-        for host in &state.hosts {
-            self.host_users.add(host, key);
-        }
+    fn add_hosts(&mut self, key: &RecordId, state: &mut RecordState) {
+        self.host_users.add(&mut state.hosts, key);
         if state.unresolved.is_some() {
             self.waiting.insert(key.clone());
         }
     }
 
     fn remove_hosts(&mut self, key: &RecordId, state: &RecordState) {
-        for host in &state.hosts {
-            self.host_users.remove(host, key);
-        }
+        self.host_users.remove(&state.hosts, key);
         self.waiting.remove(key);
     }
 

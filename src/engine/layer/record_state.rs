@@ -3,7 +3,7 @@
 //! A record *claims* the names that it asks for, and *wants* some content at each. It gets a name only if no other
 //! record takes precedence.
 
-use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
+use std::{cmp::Reverse, sync::Arc};
 
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::check::Finding;
@@ -11,6 +11,7 @@ use mcdns_model::check::Finding;
 use super::{
     claims::Claimant,
     compute::{Claim, WantedContent},
+    host_users::HostList,
     named_target::{NamedTarget, NoCname},
     unresolved::UnresolvedNames,
     usage::RecordUsage,
@@ -30,7 +31,7 @@ pub(crate) struct RecordState {
     pub(crate) wanted: Arc<[(OwnerName, WantedContent)]>,
     /// Set if a person has written a name as a target: the CNAME that publishers get, or why they get addresses.
     pub(crate) named_target: Option<Box<Result<NamedTarget, NoCname>>>,
-    pub(super) hosts: BTreeSet<Arc<str>>,
+    pub(super) hosts: HostList,
     pub(crate) unresolved: Option<Box<UnresolvedNames>>,
     pub(crate) rules: &'static ClaimRules,
     pub(crate) findings: Box<[Finding]>,

@@ -10,7 +10,10 @@ use mcdns_model::{
 };
 
 use super::{DeclaredEntry, merge::EntryNote};
-use crate::layer::LayerReader;
+use crate::{
+    finding_cap::{FindingCap, MAX_PER_CAUSE},
+    layer::LayerReader,
+};
 
 /// The most lines that [`LayerReader::endpoint_hints`] returns.
 const MAX_HINTS: usize = 10;
@@ -39,8 +42,13 @@ impl fmt::Display for EndpointList<'_> {
 impl LayerReader<'_> {
     /// The findings of all DNSEndpoints.
     pub(crate) fn foreign_findings(&self) -> impl Iterator<Item = Finding> {
-        let own =
-            self.layer.foreign.objects.values().flat_map(|object| &object.findings).map(|(_, finding)| finding.clone());
+        let mut own = FindingCap::new(MAX_PER_CAUSE, "entries with a problem of this kind");
+        for (key, object) in &self.layer.foreign.objects {
+            for (_, finding) in &object.findings {
+                own.add((key, finding.reason, finding.severity), || finding.clone());
+            }
+        }
+        let own = own.finish().map(|(_, finding)| finding);
         own.chain(self.layer.foreign.names().flat_map(|name| self.merge_findings(name)))
     }
 

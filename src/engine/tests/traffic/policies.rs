@@ -70,12 +70,14 @@ fn a_selector_that_matches_is_not_reported() {
 }
 
 #[test]
-fn every_mistake_is_a_finding_but_the_condition_stays_short() {
+fn the_findings_and_the_condition_count_the_mistakes_that_they_omit() {
     let weights = Some(Weights::Static((0..100).map(|number| (format!("x{number}").into(), 1)).collect()));
     let federation = federation(THREE, vec![file_policy(Policy { weights, ..policy() })]);
-    assert_eq!(federation.engine.inspect().diagnose().len(), 100);
+    let count = "; further findings of this kind about this policy: 80";
+    assert_eq!(federation.engine.inspect().diagnose().len(), 20);
+    assert!(federation.report().contains(count));
     let report = federation.engine.inspect().report_policy(&NamespacedName::new("test", "web")).unwrap();
-    assert!(report.conditions.iter().any(|one| one.message.ends_with("; and 80 more")));
+    assert!(report.conditions.iter().any(|one| one.message.contains(count)));
 }
 
 #[test]

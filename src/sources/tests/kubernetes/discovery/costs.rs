@@ -138,6 +138,36 @@ fn computing_the_names_takes_linear_work(#[case] build: fn(usize) -> Files, #[ca
 }
 
 #[test]
+fn memory_grows_with_the_sum_of_host_names_and_targets() {
+    let [small, large] = [50, 200].map(|size| {
+        let mut files = None;
+        allocation_counter::measure(|| files = Some(unresolved_targets(size))).bytes_current
+    });
+    assert!(small > 0 && large <= 5 * small, "{small} bytes, and then {large}");
+}
+
+#[test]
+fn the_lists_of_policies_and_dns_endpoints_have_capped_findings() {
+    let metadata = json!({"name": "web", "namespace": "shop"});
+    let clusters: Vec<_> = (0..30).map(|number| format!("c{number}")).collect();
+    let policy = json!({
+        "apiVersion": "mcdns.io/v1alpha1", "kind": "TrafficPolicy", "metadata": metadata,
+        "spec": {"targetRefs": [{"kind": "Service", "name": "web"}], "failover": {"tiers": [{"clusters": clusters}]}},
+    });
+    let entry = |host| json!({"dnsName": host, "recordType": "A", "targets": ["192.0.2"]});
+    let endpoint = json!({
+        "apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint", "metadata": metadata,
+        "spec": {"endpoints": hosts(30).into_iter().map(entry).collect::<Vec<_>>()},
+    });
+    let files = federation(&[("host/objects.yaml", &format!("---\n{policy}\n---\n{endpoint}\n"))]);
+    for reason in [Reason::NoSuchCluster, Reason::InvalidEntry] {
+        let findings = with_reason(&files, reason);
+        assert_eq!(findings.len(), 20, "{findings:?}");
+        assert_eq!(findings.iter().filter(|finding| finding.message.ends_with(": 10")).count(), 1);
+    }
+}
+
+#[test]
 fn an_object_lists_some_findings_of_each_cause_and_counts_the_rest() {
     let findings = unresolved_targets(30).findings();
     let count = |text| findings.matches(text).count();
