@@ -24,8 +24,8 @@ pub(crate) struct Benchmarks {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u32>,
-    /// With `scale`, `memory`, `discovery`, `writes` and `members`: run only the generated inputs whose name contains
-    /// this text; can be repeated.
+    /// With `scale`, `memory`, `discovery`, `writes`, `members`, `neighbours` and `shapes`: run only the generated inputs
+    /// whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// The program to measure, such as that of `cargo xtask dist` [default: the release build].
@@ -83,6 +83,8 @@ pub(crate) enum Benchmark {
     Members,
     /// A small team's failover beside a large, busy or broken namespace.
     Neighbours,
+    /// The cost of each list that a namespace controls, at its limit.
+    Shapes,
     /// The resource use of publishers, and how soon providers serve a change.
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.

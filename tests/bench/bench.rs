@@ -24,6 +24,7 @@ mod publish;
 mod question;
 mod report;
 mod scale;
+mod shapes;
 mod statistics;
 mod traffic;
 
@@ -56,8 +57,8 @@ struct Arguments {
     /// Use few records where a benchmark supports that, to check that it works.
     #[arg(long)]
     small: bool,
-    /// With `scale`, `memory`, `discovery`, `writes`, `members` and `neighbours`: only the shapes whose name contains
-    /// this text; can be repeated.
+    /// With `scale`, `memory`, `discovery`, `writes`, `members`, `neighbours` and `shapes`: only the shapes whose name
+    /// contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,
     /// Also measure the time of a clean build.
@@ -141,6 +142,8 @@ enum Benchmark {
     Members,
     /// A small team's failover beside a large, busy or broken namespace.
     Neighbours,
+    /// The cost of each list that a namespace controls, at its limit.
+    Shapes,
     /// The time and requests that publishers need, and how soon other DNS servers answer.
     Publish,
     /// The time to take a failed cluster out of Route 53, under AWS's limits.
@@ -257,6 +260,7 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
                 neighbours::measure(&setup, &mut report);
                 Ok(())
             }
+            Benchmark::Shapes => shapes::measure(&setup, &mut report),
             Benchmark::Route53 => publish::outage::measure(&setup, &mut report),
             Benchmark::ExternalDns => publish::external_dns::measure(&setup, &mut report),
             Benchmark::Rfc2136 => publish::rfc2136::measure(&setup, &mut report),
