@@ -11,7 +11,7 @@ use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, InventoryReport, Timestamp,
     collections::SortedSet,
-    traffic::{Confirmation, Drain, Probe, ProbeFlags, ProbeResult},
+    traffic::{Confirmation, Drain, DrainStatus, Probe, ProbeFlags, ProbeResult},
 };
 
 use super::{Engine, check_inputs::CheckInput};
@@ -121,6 +121,14 @@ impl Engine {
         let reason = format!("{} {name} at the admin port", if drain.is_some() { "drain" } else { "undrain" });
         self.traffic.set_local_drain(name, drain);
         self.update_drains(reason)
+    }
+
+    /// Like [`Engine::set_local_drain`] in a simulation, for a drain that has reached `status`.
+    pub(crate) fn simulate_drain(&mut self, name: &Arc<str>, drain: &Drain, status: Option<DrainStatus>) {
+        if let Some(status) = status {
+            self.traffic.resume_drain(name, drain, status);
+        }
+        self.set_local_drain(name, Some(drain.clone()), None);
     }
 
     /// Lets a drain continue, because the publishers have written the records of the phase that `checkpoint` names. An

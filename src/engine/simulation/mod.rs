@@ -117,11 +117,13 @@ impl Simulator {
         Ok(Simulation { failed_host: detector.failed_host, member_checks, ..simulation })
     }
 
-    /// Completes a drain. It replaces any drain of the same name.
+    /// Completes a drain. It replaces any drain of the same name, and keeps its place among the others.
     fn complete_drain(&mut self, name: &Arc<str>, drain: &Drain, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
+        self.copy.load(&[], None);
+        let status = self.copy.traffic().drains().states().get(name).and_then(|state| state.status.clone());
         self.remove_drain(name);
         inspect(&self.copy);
-        self.copy.set_local_drain(name, Some(drain.clone()), None);
+        self.copy.simulate_drain(name, drain, status);
         self.compare(&[drain.cluster.clone()].into(), PoolEvent::Drain(drain))
     }
 

@@ -83,6 +83,8 @@ fn a_preview_keeps_the_order_of_drains_and_the_verdicts_of_a_cordoned_cluster() 
     let drains = [Event::Preview(Action::Drain, C), Event::Wait(400)];
     let preview = after(Steering::None, &two_clusters(), &drains).server.preview(Action::Drain, A);
     assert_eq!(preview.names[0].outcome, SimulatedOutcome::Kept);
+    let both = [Event::Preview(Action::Drain, A), Event::Preview(Action::Drain, C)];
+    assert_eq!(after(Steering::None, &two_clusters(), &both).server.preview(Action::Drain, A).names, []);
 
     let checked = Steering::Policy(Spec { has_check: true, ..Spec::default() });
     let cordon = [Event::ClusterReady(A, false), Event::Preview(Action::Cordon, A)];

@@ -317,6 +317,11 @@ impl Traffic {
         self.drains.reload(name.clone());
     }
 
+    /// Lets a local drain continue from a status, and so keep its place among the other drains.
+    pub(crate) fn resume_drain(&mut self, name: &Arc<str>, drain: &Drain, status: DrainStatus) {
+        self.drains.memory.statuses.insert(name.clone(), (Arc::new(drain.clone()), status));
+    }
+
     /// Returns the drains that wait until the publishers have written the zones' current content.
     pub fn drain_checkpoints(&self) -> impl Iterator<Item = DrainCheckpoint> {
         self.drains.states.values().filter_map(DrainState::checkpoint)
