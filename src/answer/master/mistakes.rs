@@ -86,7 +86,7 @@ impl Reader<'_, '_> {
             return;
         } else if scope.comment.contains('=') {
             "it ends at the first `;`"
-        } else if data.len() > 1 {
+        } else if data.len() > 1 && data.iter().all(|word| !word.quoted) {
             "its words are separate strings, which receivers join without blanks"
         } else {
             return;

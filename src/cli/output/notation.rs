@@ -44,7 +44,8 @@ impl Notation {
     }
 }
 
-/// Escapes invisible characters. [`Text`] has put them in double quotes, where the escapes keep their value.
+/// Escapes invisible characters. A value that has one is in double quotes, where the escape keeps its meaning. A
+/// key cannot be quoted on demand, so it shows the escape as text.
 fn escape_yaml(yaml: &str) -> String {
     let mut escaped = String::with_capacity(yaml.len());
     for character in yaml.chars() {
@@ -56,21 +57,6 @@ fn escape_yaml(yaml: &str) -> String {
         }
     }
     escaped
-}
-
-/// A key or a string.
-#[derive(Deserialize)]
-#[serde(transparent)]
-struct Text(String);
-
-impl Serialize for Text {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if self.0.contains(is_invisible) {
-            DoubleQuoted(&self.0).serialize(serializer)
-        } else {
-            self.0.serialize(serializer)
-        }
-    }
 }
 
 /// A JSON value. Unlike [`Value`], it keeps the order of fields.
@@ -95,7 +81,7 @@ impl Serialize for Node<'_> {
             return serializer.serialize_f64(text.parse::<f64>().map_err(S::Error::custom)?);
         }
         match scalar {
-            Value::String(text) => Text(text).serialize(serializer),
+            Value::String(text) if text.contains(is_invisible) => DoubleQuoted(text).serialize(serializer),
             other => other.serialize(serializer),
         }
     }
@@ -105,7 +91,7 @@ impl Serialize for Node<'_> {
 struct FieldsVisitor;
 
 impl<'de> Visitor<'de> for FieldsVisitor {
-    type Value = Vec<(Text, Node<'de>)>;
+    type Value = Vec<(String, Node<'de>)>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object")
@@ -138,10 +124,10 @@ mod tests {
     #[test]
     fn invisible_characters_are_escaped_and_keep_their_value() {
         let data = json!({"value": ["1\u{202e}0", "a\n\u{e0041}"]});
-        for notation in [Notation::Json, Notation::Yaml] {
-            assert!(notation.format(&data).expect("a document").is_ascii());
-        }
-        assert_eq!(serde_json::from_str::<Value>(&Notation::Json.format(&data).expect("JSON")).expect("JSON"), data);
+        let [json, yaml] = [Notation::Json, Notation::Yaml].map(|notation| notation.format(&data).expect("a document"));
+        assert!(json.is_ascii() && yaml.is_ascii(), "{json}{yaml}");
+        assert_eq!(serde_json::from_str::<Value>(&json).expect("JSON"), data);
+        assert_eq!(serde_saphyr::from_str::<Value>(&yaml).expect("YAML"), data);
     }
 
     #[test]
@@ -163,8 +149,6 @@ mod tests {
             "\"",
             "\u{1b}",
             "<<",
-            "\u{202e}",
-            "\u{e0041}",
             long.as_str(),
         ];
         for first in parts {
