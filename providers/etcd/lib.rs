@@ -40,10 +40,10 @@ use futures::{future::BoxFuture, stream::BoxStream};
 use lease::Leases;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_etcd_client::Position;
-use mcdns_plan::{CurrentName, CurrentZone, ManagerId};
+use mcdns_plan::{CurrentName, CurrentZone, ManagerId, Unpublishable};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, SettingError, Translation,
-    Unpublishable, lease::LeaseStore,
+    lease::LeaseStore,
 };
 use mcdns_skydns::Prefix;
 use read::Reader;

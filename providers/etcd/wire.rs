@@ -26,8 +26,7 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_model::collections::{CollectBTree as _, SortedMap, SortedSet, StableSort as _};
-use mcdns_plan::{Content, Group, ManagerId, Ownership, RecordSet, WantedName};
-use mcdns_publish::Unpublishable;
+use mcdns_plan::{Content, Group, ManagerId, Ownership, RecordSet, Unpublishable, WantedName};
 use mcdns_skydns::{Prefix, Service, Target, is_target_label, text_rdata};
 
 /// The stored priority that CoreDNS serves as 0.
@@ -123,7 +122,7 @@ impl Codec {
                     for data in rrset.data() {
                         let Some(address) = address(data) else { continue };
                         if matches!(address, IpAddr::V6(address) if address.to_ipv4_mapped().is_some()) {
-                            return Err(Unpublishable(format!("CoreDNS treats {address} as an IPv4 address")));
+                            return Err(Unpublishable::new(format!("CoreDNS treats {address} as an IPv4 address")));
                         }
                         let sources = wanted.targets.iter().filter(|target| target.addresses.contains(&address));
                         let clusters: BTreeSet<&str> = sources.map(|target| target.cluster.as_ref()).collect_btree();
@@ -153,7 +152,7 @@ impl Codec {
     }
 
     fn check_name(&self, owner: &OwnerName, apex: &OwnerName) -> Result<(), Unpublishable> {
-        let refuse = |message: &str| Err(Unpublishable(message.to_owned()));
+        let refuse = |message: &str| Err(Unpublishable::new(message));
         if owner.labels().any(|label| WILDCARDS.contains(&label)) {
             return refuse("CoreDNS treats the labels `*` and `any` of a question as wildcards");
         }
@@ -174,10 +173,10 @@ impl Codec {
     }
 
     fn name_server_set(&self, apex: &OwnerName, ttl: u32) -> Result<RecordSet, Unpublishable> {
-        let too_long = |_| Unpublishable("the zone is too long for keys".to_owned());
+        let too_long = |_| Unpublishable::new("the zone is too long for keys");
         let mut set = RecordSet::data(RecordType::NS, ttl, []);
         let Some((_, servers)) = apex_names(apex) else {
-            return Err(Unpublishable("the zone is too long for keys".to_owned()));
+            return Err(Unpublishable::new("the zone is too long for keys"));
         };
         let mut data = BTreeSet::new();
         for (label, addresses) in &self.name_servers {
@@ -393,7 +392,7 @@ fn name_server(name: &OwnerName, service: &Service) -> Option<Record> {
 }
 
 fn check_types(wanted: &WantedName) -> Result<(), Unpublishable> {
-    let refuse = |message: &str| Err(Unpublishable(message.to_owned()));
+    let refuse = |message: &str| Err(Unpublishable::new(message));
     let has = |record_type| wanted.rrset(record_type).is_some();
     let hosts = has(RecordType::MX) || has(RecordType::SRV);
     let addresses = !wanted.is_apex() && (has(RecordType::A) || has(RecordType::AAAA));
@@ -420,10 +419,10 @@ fn check_types(wanted: &WantedName) -> Result<(), Unpublishable> {
 
 fn check_host(record_type: RecordType, data: &[u8]) -> Result<(), Unpublishable> {
     let Some(host) = rdata_target(record_type, data) else {
-        return Err(Unpublishable(format!("a {record_type} has no host")));
+        return Err(Unpublishable::new(format!("a {record_type} has no host")));
     };
     if host.is_root() || host.to_string().parse::<IpAddr>().is_ok() {
-        return Err(Unpublishable(format!("CoreDNS does not accept the host `{host}` of a {record_type}")));
+        return Err(Unpublishable::new(format!("CoreDNS does not accept the host `{host}` of a {record_type}")));
     }
     Ok(())
 }
@@ -432,11 +431,11 @@ fn check_host(record_type: RecordType, data: &[u8]) -> Result<(), Unpublishable>
 fn text_as_answered(data: &[u8]) -> Result<Box<[u8]>, Unpublishable> {
     let octets = strings(data);
     if octets.is_empty() {
-        return Err(Unpublishable("a key cannot hold an empty TXT".to_owned()));
+        return Err(Unpublishable::new("a key cannot hold an empty TXT"));
     }
     let answered = text_rdata(&written_text(&octets));
     if strings(&answered) != octets {
-        return Err(Unpublishable("CoreDNS would cut a TXT in the middle of an escaped octet".to_owned()));
+        return Err(Unpublishable::new("CoreDNS would cut a TXT in the middle of an escaped octet"));
     }
     Ok(answered.into())
 }

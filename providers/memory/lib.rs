@@ -15,10 +15,9 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, Unpublishable};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Outcome, PublishError, Publisher, ReadName, RoutedName, Translation,
-    Unpublishable,
     lease::{LeaseStore, Write},
     ownership::{MarkStep, TxtRegistry, ownable_types},
 };
@@ -203,7 +202,7 @@ impl Memory {
     fn change(&self, apex: &OwnerName, zone: &mut Sets, change: &Change) -> Outcome {
         let step = match self.registry.step(apex, change.before(), change.after()) {
             Ok(step) => step,
-            Err(why) => return Outcome::Refused(why.0),
+            Err(refusal) => return Outcome::Refused(refusal.why),
         };
         let current = self.parse_zone(apex, &zone_around(zone, change.owner(), &step));
         let current = current.names.get(change.owner());

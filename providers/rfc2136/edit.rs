@@ -72,7 +72,8 @@ impl Edit {
         for set in new {
             edit.put(owner, set);
         }
-        let MarkStep { write, keep, .. } = registry.step(apex, before, change.after()).map_err(|why| why.0)?;
+        let MarkStep { write, keep, .. } =
+            registry.step(apex, before, change.after()).map_err(|refusal| refusal.why)?;
         for mark in keep.into_iter().chain(write) {
             // An ownership record that shares its RRset with other TXT values is left unchanged.
             if let Some(shared) = foreign_set(&mark.owner, RecordType::TXT).filter(|set| contains(set, &mark)) {

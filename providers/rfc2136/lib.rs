@@ -22,10 +22,10 @@ use std::{
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType, Ttl, rdata_target};
-use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason};
+use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, Unpublishable};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, NameLookups, PublishError, Publisher, RoutedName, SettingError, Translation,
-    Unpublishable, ZoneStore,
+    ZoneStore,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -126,12 +126,12 @@ impl Publisher for Rfc2136 {
             {
                 let why =
                     format!("the server answers from its zone {child}; give that zone a Domain, and add it to `zones`");
-                return Err(Unpublishable(SkipReason::occlusion(&why)));
+                return Err(Unpublishable::occluded(&why));
             }
             let records = wanted.rrsets.iter().flat_map(mcdns_dns::Rrset::data);
             let size: usize = records.map(|data| wire::COMPRESSED_HEAD + data.len()).sum();
             if size > MAX_GROUP_SIZE {
-                return Err(Unpublishable(format!(
+                return Err(Unpublishable::new(format!(
                     "its records have {size} bytes, but an update holds {MAX_GROUP_SIZE}"
                 )));
             }

@@ -6,8 +6,8 @@
 
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{ClusterName, Routing, collections::SortedMap, steering::ClusterTarget};
-use mcdns_plan::{Content, RecordSet, WantedName, type_family};
-use mcdns_publish::{RoutedName, Translation, Unpublishable};
+use mcdns_plan::{Content, RecordSet, Unpublishable, WantedName, type_family};
+use mcdns_publish::{RoutedName, Translation};
 
 use crate::{
     alias::is_cloudfront,

@@ -21,8 +21,8 @@ use mcdns_model::{
     steering::ClusterTarget,
     traffic::Outage,
 };
-use mcdns_plan::{RecordSet, RoutedSet, type_family};
-use mcdns_publish::{RoutedName, Translation, Unpublishable, address_rrsets};
+use mcdns_plan::{RecordSet, RoutedSet, Unpublishable, type_family};
+use mcdns_publish::{RoutedName, Translation, address_rrsets};
 
 use crate::{
     policy::{has_only_pools, is_monitored},
@@ -173,7 +173,7 @@ fn check_identifiers(sets: &[AnnotatedSet]) -> Result<(), Unpublishable> {
     let mut seen = SortedSet::new();
     let mut identifiers = sets.iter().map(|set| &set.routing.set_identifier);
     match identifiers.find(|identifier| !seen.insert(*identifier)) {
-        Some(identifier) => Err(Unpublishable(format!(
+        Some(identifier) => Err(Unpublishable::new(format!(
             "objects with the set-identifier `{}` have different annotations; give each its own identifier",
             shorten(identifier)
         ))),

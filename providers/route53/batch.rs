@@ -349,10 +349,10 @@ fn mark_step(
     before: Option<&CurrentName>,
     after: &[Group],
 ) -> Result<MarkStep, String> {
-    let mut step = registry.step(apex, before, after.last()).map_err(|why| why.0)?;
+    let mut step = registry.step(apex, before, after.last()).map_err(|refusal| refusal.why)?;
     for helper in after.iter().rev().skip(1) {
         let left = CurrentName { marks: step.remove, ..CurrentName::new(helper.clone(), Ownership::Ours) };
-        let more = registry.step(apex, Some(&left), Some(helper)).map_err(|why| why.0)?;
+        let more = registry.step(apex, Some(&left), Some(helper)).map_err(|refusal| refusal.why)?;
         step.write.extend(more.write);
         step.keep.extend(more.keep);
         step.remove = more.remove;

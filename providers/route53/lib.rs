@@ -77,10 +77,10 @@ use mcdns_model::{
     check::Severity,
     collections::{CollectBTree as _, SortedMap},
 };
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, SkipReason};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, Ownership, RecordSet, Unpublishable};
 use mcdns_publish::{
     AnnotationRouter, ApplyReport, Batch, Budget, Capabilities, ClientRouter, Leadership, Outcome, PublishError,
-    Publisher, ReadName, RoutedName, SettingError, Translation, Unpublishable, ZoneStore, has_foreign_records,
+    Publisher, ReadName, RoutedName, SettingError, Translation, ZoneStore, has_foreign_records,
     lease::LeaseStore,
     limits::ZoneLimits,
     ownership::{TxtRegistry, ownable_types},
@@ -416,9 +416,9 @@ impl Publisher for Route53 {
 impl Route53 {
     /// Refuses the names of a zone that its hosted zone delegates elsewhere.
     fn check_not_delegated(&self, apex: &OwnerName) -> Result<(), Unpublishable> {
-        match self.cache().get(apex).and_then(|cache| cache.delegation.as_ref()).map(SkipReason::occluded) {
-            Some(SkipReason::Unpublishable(why)) => Err(Unpublishable(why)),
-            _ => Ok(()),
+        match self.cache().get(apex).and_then(|cache| cache.delegation.as_ref()) {
+            Some(delegation) => Err(Unpublishable::delegated(delegation)),
+            None => Ok(()),
         }
     }
 

@@ -217,7 +217,7 @@ impl Translator<'_> {
         if let Some(why) = self.checks.and_then(|checks| checks.unavailable_reason(&group)) {
             return Err(why);
         }
-        self.check_size(&wanted.apex, &group).map_err(|why| why.0)
+        self.check_size(&wanted.apex, &group).map_err(|refusal| refusal.why)
     }
 
     /// The pools to publish with Route 53 health checks. Route 53 treats a new check as healthy, so a target that fails

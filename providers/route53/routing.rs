@@ -14,8 +14,8 @@ use mcdns_model::{
     collections::CollectBTree as _,
     discovery::{HOSTED_ZONE_PROPERTY, RoutingKind, is_unset_property},
 };
-use mcdns_plan::{Content, RecordSet};
-use mcdns_publish::{RoutedName, Unpublishable};
+use mcdns_plan::{Content, RecordSet, Unpublishable};
+use mcdns_publish::RoutedName;
 
 use crate::{
     alias::is_cloudfront,
@@ -66,21 +66,19 @@ impl Translator<'_> {
             let mut rest = set.properties.clone();
             let translated = self
                 .entry(&name.wanted.owner, set, &mut rest, by_default, origin)
-                .map_err(|why| Unpublishable(label(&why)))?;
+                .map_err(|why| Unpublishable::new(label(&why)))?;
             sets.extend(translated.into_iter().flat_map(split_multivalue));
             let unused = rest.keys().map(|property| format!("{} has no effect in Route 53", shorten(property)));
             ignored.extend(unused.map(|why| format!("{}: {}", set.record_type, label(&why))));
         }
         for record_type in sets.iter().map(|set| set.record_type).collect_btree::<BTreeSet<_>>() {
             let mut siblings: Vec<_> = sets.iter_mut().filter(|set| set.record_type == record_type).collect();
-            let note = reconcile(&mut siblings, origin).map_err(Unpublishable)?;
+            let note = reconcile(&mut siblings, origin).map_err(Unpublishable::new)?;
             ignored.extend(note.map(|note| format!("{record_type}: {note}")));
         }
         let is_cname = |set: &RecordSet| set.record_type == RecordType::CNAME;
         if sets.iter().any(is_cname) && sets.iter().any(|set| set.ttl.is_none()) {
-            return Err(Unpublishable(
-                "a CNAME cannot coexist with aliases; set `alias` on all entries or none".into(),
-            ));
+            return Err(Unpublishable::new("a CNAME cannot coexist with aliases; set `alias` on all entries or none"));
         }
         Ok(sets)
     }

@@ -21,8 +21,8 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     steering::Target,
 };
-use mcdns_plan::{Content, Group, RecordSet, WantedName, type_family};
-use mcdns_publish::{RoutedName, Translation, Unpublishable, ownership::TxtRegistry};
+use mcdns_plan::{Content, Group, RecordSet, Unpublishable, WantedName, type_family};
+use mcdns_publish::{RoutedName, Translation, ownership::TxtRegistry};
 
 use crate::{
     alias::{is_cloudfront, zone_of},
@@ -99,14 +99,14 @@ impl Translator<'_> {
 
     /// Refuses a name's record sets if one request could not replace them all.
     pub(crate) fn check_size(&self, apex: &OwnerName, group: &Group) -> Result<(), Unpublishable> {
-        let groups = nested::unfold(group).map_err(Unpublishable)?;
+        let groups = nested::unfold(group).map_err(Unpublishable::new)?;
         // Reject a name that is too long to have an ownership record.
         let marks = groups.iter().map(|group| self.registry.marks(apex, group)).collect::<Result<Vec<_>, _>>()?;
         let marks = marks.iter().flatten().map(|mark| (&mark.owner, &mark.set));
         let sets = groups.iter().flat_map(|group| group.sets().iter().map(|set| (group.owner(), set)));
         let mut size = Vec::new();
         for (owner, set) in sets.chain(marks) {
-            let raw = encode(owner, set).map_err(Unpublishable)?;
+            let raw = encode(owner, set).map_err(Unpublishable::new)?;
             let records = raw.resource_records();
             if records.len() > MAX_RECORDS {
                 return refused(format!(
@@ -271,7 +271,7 @@ fn is_address(record_type: RecordType) -> bool {
 }
 
 fn refused<T>(message: String) -> Result<T, Unpublishable> {
-    Err(Unpublishable(message))
+    Err(Unpublishable::new(message))
 }
 
 #[cfg(test)]

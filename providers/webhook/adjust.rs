@@ -7,8 +7,8 @@ use mcdns_model::{
     check::{said, shorten},
     collections::SortedMap,
 };
-use mcdns_plan::{Group, RecordSet, type_family};
-use mcdns_publish::{PublishError, RoutedName, Translation, Unpublishable};
+use mcdns_plan::{Group, RecordSet, Unpublishable, type_family};
+use mcdns_publish::{PublishError, RoutedName, Translation};
 
 use crate::{
     Webhook,
@@ -63,12 +63,12 @@ impl Webhook {
         let state = self.state();
         let excluded_by = |name: &OwnerName| state.filter.as_ref().filter(|filter| !filter.matches(name));
         if let Some(filter) = excluded_by(owner) {
-            return Err(Unpublishable(format!("the peer does not accept the name: {}", filter.description())));
+            return Err(Unpublishable::new(format!("the peer does not accept the name: {}", filter.description())));
         }
         let covers = |requested: &Group| wanted.sets().iter().all(|set| requested.sets().contains(set));
         let translation = match state.adjusted.get(owner).filter(|(requested, _)| covers(requested)) {
             Some((requested, Ok(adjusted))) => adjusted_part(&wanted, requested, adjusted)?,
-            Some((_, Err(why))) => return Err(Unpublishable(why.clone())),
+            Some((_, Err(why))) => return Err(Unpublishable::new(why.clone())),
             None => wanted.into(),
         };
         let is_cname = |set: &RecordSet| set.record_type == RecordType::CNAME;
@@ -76,13 +76,13 @@ impl Webhook {
             && translation.group.sets().iter().any(|set| is_cname(set) && set.properties.is_empty())
         {
             let why = "a CNAME at the apex needs a provider-specific property, such as `alias`";
-            return Err(Unpublishable(why.to_owned()));
+            return Err(Unpublishable::new(why));
         }
         // Reject a name that cannot have an ownership record.
         for mark in self.registry.marks(&name.wanted.apex, &translation.group)? {
             if let Some(filter) = excluded_by(&mark.owner) {
                 let (marker, message) = (mark.owner, filter.description());
-                return Err(Unpublishable(format!(
+                return Err(Unpublishable::new(format!(
                     "the peer does not accept its ownership record {marker}: {message}"
                 )));
             }
@@ -119,7 +119,7 @@ fn adjusted_part(wanted: &Group, requested: &Group, adjusted: &Group) -> Result<
     let mut ignored = Vec::new();
     for set in wanted.sets() {
         let Some(new) = adjusted.sets().iter().find(|new| matches(set, new) && new.identifier == set.identifier) else {
-            return Err(Unpublishable(match &set.identifier {
+            return Err(Unpublishable::new(match &set.identifier {
                 Some(identifier) => format!("the peer does not keep the setIdentifier `{}`", shorten(identifier)),
                 None => "the peer leaves it out of its adjusted endpoints".to_owned(),
             }));

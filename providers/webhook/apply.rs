@@ -332,7 +332,10 @@ impl Webhook {
     /// Converts a change into edits of record sets. Returns an outcome instead if the change is invalid, or if the
     /// stored records no longer match the plan.
     fn edits(&self, apex: &OwnerName, snapshot: &Snapshot, change: &Change) -> Result<NameEdits, Outcome> {
-        let step = self.registry.step(apex, change.before(), change.after()).map_err(|why| Outcome::Refused(why.0))?;
+        let step = self
+            .registry
+            .step(apex, change.before(), change.after())
+            .map_err(|refusal| Outcome::Refused(refusal.why))?;
         let owner = change.owner();
         if let Some(why) = snapshot.zone.unreadable.get(owner) {
             return Err(Outcome::Unknown(format!("the existing record is not valid: {why}")));

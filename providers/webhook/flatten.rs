@@ -11,10 +11,10 @@ use std::{collections::BTreeSet, iter};
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::{OwnerName, RecordType, display_rdata, parse_txt, rdata_target};
 use mcdns_model::collections::{CollectBTree as _, SortedMap};
-use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, level};
+use mcdns_plan::{Change, Content, CurrentName, CurrentZone, Group, Ownership, RecordSet, Unpublishable, level};
 use mcdns_publish::{
     Applied, ApplyReport, Batch, Capabilities, Drift, Outcome, PublishError, Publisher, RoutedName, Translation,
-    Unpublishable, apply_changes, lease::LeaseStore, limits::ZoneLimits,
+    apply_changes, lease::LeaseStore, limits::ZoneLimits,
 };
 
 use crate::Webhook;

@@ -50,10 +50,10 @@ use mcdns_model::{
     check::said,
     collections::{CollectBTree as _, SortedMap},
 };
-use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, RecordSet};
+use mcdns_plan::{CurrentName, CurrentZone, Group, ManagerId, RecordSet, Unpublishable};
 use mcdns_publish::{
     ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, RoutedName, SettingError, Translation,
-    Unpublishable, lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
+    lease::LeaseStore, limits::ZoneLimits, ownership::TxtRegistry,
 };
 use serde_json::Value;
 use settings::Settings;

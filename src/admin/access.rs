@@ -16,7 +16,10 @@ use axum::{
 };
 use mcdns_config::AdminSettings;
 use mcdns_control::delegate::{Permission, Review};
-use mcdns_model::check::{OneLine, causes};
+use mcdns_model::{
+    check::{OneLine, causes},
+    command, help,
+};
 use mcdns_serve::CertificateFiles;
 use mcdns_sources::listener::{Arrival, Destination, Tokens, browser};
 use percent_encoding::percent_decode_str;
@@ -206,7 +209,8 @@ impl Admin {
                 (None, None) => "set admin.tokenFile to accept tokens",
             };
             let error = ApiError::new(StatusCode::UNAUTHORIZED, why).help(token);
-            let loopback = "or connect through loopback, with `mcdns dashboard` or kubectl port-forward";
+            let loopback =
+                help!("or connect through loopback, with {} or kubectl port-forward", command!("mcdns dashboard"));
             if self.access.trusts_loopback { error.help(loopback) } else { error }
         };
         let Some(token) = &caller.token else { return Err(unauthorized("this request needs a token")) };

@@ -5,8 +5,9 @@
 
 use mcdns_model::{
     ObjectRef, Timestamp,
-    check::{Cause, FindingCode, Reason, Severity},
+    check::{Cause, FindingCode, Help, Reason, Severity},
     collections::{SortedMap, StableSort as _},
+    command, help,
 };
 use mcdns_runtime::{Audience, Extent, MAX_CONSEQUENCES, Problem, ProblemList, Root, Topic};
 use serde::{Deserialize, Serialize};
@@ -36,7 +37,8 @@ pub struct Attention {
     pub check: String,
     /// What to do about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub help: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub help: Option<Help>,
     /// The namespace that has to act. Absent for the installation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
@@ -152,16 +154,15 @@ pub(crate) fn of_operations(
 }
 
 /// Says how to end this drain, and none with another scope.
-fn undrain_help(drain: &DrainSummary) -> String {
-    let mut words = vec!["mcdns", "undrain", &*drain.cluster];
-    words.extend(drain.namespaces.iter().flat_map(|namespace| ["-n", &**namespace]));
-    words.extend(drain.records.iter().flat_map(|record| ["--record", &**record]));
+fn undrain_help(drain: &DrainSummary) -> Help {
+    let command = command!("mcdns undrain {}", drain.cluster)
+        .with_arguments(drain.namespaces.iter().flat_map(|namespace| ["-n", &**namespace]))
+        .with_arguments(drain.records.iter().flat_map(|record| ["--record", &**record]));
     match drain.source {
-        DrainSource::Host => {}
-        DrainSource::Admin => words.push(crate::advice::ONE_SERVER),
-        DrainSource::File { .. } => return drain.source.advice(),
+        DrainSource::Host => help!("to end it, run {}", command),
+        DrainSource::Admin => help!("to end it, run {}", command.at_one_server()),
+        DrainSource::File { .. } => drain.source.advice().into(),
     }
-    format!("to end it, run `{}`", words.join(" "))
 }
 
 /// Takes the first few items, and adds one that counts the rest.

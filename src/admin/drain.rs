@@ -265,7 +265,7 @@ impl DrainRequest {
         let change = if before.as_deref() == Some(&spec) { DrainChange::Unchanged } else { DrainChange::Updated };
         if change == DrainChange::Updated && existing.source != *writable && !self.dry_run {
             let error = ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, format!("{existing} cannot be changed here"));
-            return Err(error.help(&existing.source.advice()));
+            return Err(error.help(existing.source.advice()));
         }
         Ok(DrainPlan { name: existing.name.clone(), spec, change })
     }
@@ -373,9 +373,9 @@ fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {
         },
     };
     let parameter = finding.field.as_deref().and_then(|field| field.split(['.', '[']).find(|part| *part != "spec"));
-    let help = finding.help.map(|help| OneLine(&help).to_string());
+
     let error = ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, OneLine(&message));
-    Err(ApiError { parameter: parameter.map(str::to_owned), help, ..error })
+    Err(ApiError { parameter: parameter.map(str::to_owned), help: finding.help, ..error })
 }
 
 pub(crate) async fn list(admin: &Admin) -> error::Result<Vec<DrainSummary>> {

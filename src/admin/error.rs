@@ -8,12 +8,9 @@ use axum::{
     http::{StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use mcdns_model::check::OneLine;
+use mcdns_model::check::{HasHelp, Help, OneLine};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
-
-/// Separates a message from its help in the errors of all crates.
-const HELP: &str = "\n  help: ";
 
 pub(crate) type Result<T> = std::result::Result<T, ApiError>;
 
@@ -29,7 +26,8 @@ pub struct ApiError {
     pub parameter: Option<String>,
     /// How to fix it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub help: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub help: Option<Help>,
 }
 
 /// The query of a request. `T` must deny unknown fields: a misspelt scope would otherwise widen an action.
@@ -41,11 +39,13 @@ pub(crate) struct Params<T>(pub(crate) T);
 pub(crate) struct NoParams {}
 
 impl ApiError {
-    /// Creates an error. If the text ends with a `help:` line, that line becomes the field `help`.
-    pub(crate) fn new(status: StatusCode, text: impl fmt::Display) -> Self {
-        let text = text.to_string();
-        let (error, help) = text.split_once(HELP).map_or((&*text, None), |(error, help)| (error, Some(help)));
-        Self { status, error: error.to_owned(), parameter: None, help: help.map(str::to_owned) }
+    pub(crate) fn new(status: StatusCode, message: impl fmt::Display) -> Self {
+        Self { status, error: message.to_string(), parameter: None, help: None }
+    }
+
+    /// Converts an error that has help of its own.
+    pub(crate) fn of(status: StatusCode, error: &impl HasHelp) -> Self {
+        error.helps().into_iter().fold(Self::new(status, error), Self::help)
     }
 
     pub(crate) fn invalid(parameter: &str, why: impl fmt::Display) -> Self {
@@ -66,9 +66,9 @@ impl ApiError {
     }
 
     /// Adds to the help.
-    pub(crate) fn help(self, more: &str) -> Self {
-        let help = self.help.map_or_else(|| more.to_owned(), |help| format!("{help}; {more}"));
-        Self { help: Some(help), ..self }
+    pub(crate) fn help(mut self, more: impl Into<Help>) -> Self {
+        self.help.get_or_insert_default().push_clause(more);
+        self
     }
 
     /// Responds with the status of the error.
@@ -79,18 +79,23 @@ impl ApiError {
 
     /// Responds with the error as plain text, for paths outside the API and the console.
     pub(crate) fn into_text(self) -> Response {
-        self.respond(format!("{self}\n"))
+        self.respond(self.to_string_with_help() + "\n")
     }
 }
 
 impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.error)?;
-        self.help.as_ref().map_or(Ok(()), |help| write!(f, "{HELP}{help}"))
+        f.write_str(&self.error)
     }
 }
 
 impl std::error::Error for ApiError {}
+
+impl HasHelp for ApiError {
+    fn helps(&self) -> Vec<Help> {
+        Vec::from_iter(self.help.clone())
+    }
+}
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {

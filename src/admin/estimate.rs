@@ -16,8 +16,9 @@ use mcdns_engine::{
     UnknownLocation,
 };
 use mcdns_model::{
-    check::OneLine,
+    check::{Help, OneLine},
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    command, help,
     units::TimeSpan,
 };
 use mcdns_plan::{CurrentName, CurrentZone, Desired, Ownership, Plan, SkipReason, Urgency, level, plan, urgencies};
@@ -182,7 +183,7 @@ fn estimate_account(budget: &Budget, zones: &[ZoneChanges<'_>]) -> PublishingEst
 }
 
 /// Returns sentences for people, each with its remedy if it is a warning.
-pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<&'static str>)> {
+pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<Help>)> {
     let publishers = estimate.publishers.iter().cloned().collect::<Vec<_>>().join(", ");
     let time = |seconds| match seconds {
         0 => "without delay".to_owned(),
@@ -213,25 +214,31 @@ pub(crate) fn sentences(estimate: &PublishingEstimate) -> Vec<(String, Option<&'
     if estimate.needs_health_checks {
         let help = "Route 53 fails over by itself with managedHealthChecks and a TrafficPolicy whose healthCheck it can \
                     run; or have AWS raise the limit, and set quotas";
-        add(format!("the rate limits delay a failover of this size by more than {DETECTION_SECONDS}s"), Some(help));
+        add(
+            format!("the rate limits delay a failover of this size by more than {DETECTION_SECONDS}s"),
+            Some(help.into()),
+        );
     }
     if estimate.stranded_names > 0 {
         let names = plural(estimate.stranded_names, "name");
-        let help = "link a site in another region that has this publisher, or use record sets that Route 53 fails over \
-                    by itself; `mcdns explain NAME` says whether it does";
+        let help = help!(
+            "link a site in another region that has this publisher, or use record sets that Route 53 fails over by \
+             itself; {} says whether it does",
+            command!("mcdns explain NAME")
+        );
         add(format!("no mcdns survives to publish, so {names} would keep a failed target"), Some(help));
     }
     if estimate.blocked_names > 0 {
         let text = format!("the publisher's policy keeps {} from changing", plural(estimate.blocked_names, "name"));
-        add(text, Some("set policy: sync to allow all changes"));
+        add(text, Some("set policy: sync to allow all changes".into()));
     }
     sentences
 }
 
 /// Returns the estimates as messages for a terminal.
 pub fn describe_estimates(estimates: &[PublishingEstimate]) -> Vec<String> {
-    let message = |(text, help): (String, Option<&str>)| match help {
-        Some(help) => format!("warning: {}\n  help: {help}", OneLine(&text)),
+    let message = |(text, help): (String, Option<Help>)| match help {
+        Some(help) => format!("warning: {}{}", OneLine(&text), help.line()),
         None => OneLine(&text).to_string(),
     };
     estimates.iter().flat_map(sentences).map(message).collect()

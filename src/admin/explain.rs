@@ -67,7 +67,8 @@ impl ExplainedName {
             let record = finding.subject.as_ref().and_then(ObjectRef::record);
             record.is_none_or(|record| record.host().is_none() || owners.contains(&record))
         };
-        self.findings = objects::describe_findings(engine, &workload, findings.filter(concerns_name));
+        let described = objects::describe_findings(engine, &workload, findings.filter(concerns_name));
+        self.findings = described.iter().map(|finding| finding.as_str().to_owned()).collect();
         let in_other_views = self.other_views.iter_mut().map(|other| &mut other.explanation);
         for explanation in in_other_views.chain([&mut self.explanation]) {
             explanation.hints.retain(|hint| !self.findings.contains(hint));

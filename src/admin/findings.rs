@@ -2,7 +2,7 @@
 
 use mcdns_model::{
     Timestamp,
-    check::{Finding, FindingCode, Place, Reason, Severity},
+    check::{CommandFlags, Finding, FindingCode, Help, Place, Reason, Severity},
     collections::StableSort as _,
 };
 use mcdns_runtime::{Problem, ProblemList};
@@ -51,7 +51,8 @@ pub struct ReportedFinding {
     message: String,
     /// What to do about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    help: Option<String>,
+    #[schema(value_type = Option<String>)]
+    help: Option<Help>,
     /// The precise cause, or the code if that has only one. Later releases may add values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -63,6 +64,13 @@ pub struct ReportedFinding {
     /// Whether another finding says the same about another name of the workload. Text output leaves it out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub repeated: bool,
+}
+
+impl ReportedFinding {
+    /// Converts a problem for a caller with these flags.
+    pub(crate) fn with_flags(problem: &Problem, flags: &CommandFlags) -> Self {
+        Self { help: problem.help.as_ref().map(|help| help.with_flags(flags)), ..Self::from(problem) }
+    }
 }
 
 impl From<&Problem> for ReportedFinding {

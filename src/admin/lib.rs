@@ -12,11 +12,11 @@
 //! A *commit* is the notice that the runtime sends each time it has processed a batch of changes.
 
 mod access;
-pub mod advice;
 pub mod answer;
 mod api;
 mod attention;
 pub mod authority_metrics;
+mod command_flags;
 mod console;
 pub mod cordon;
 pub mod drain;
@@ -82,6 +82,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 
 pub use access::Access;
 pub use access::STATED_USER_HEADER;
+pub use command_flags::COMMAND_FLAGS_HEADER;
 pub use error::ApiError;
 pub use estimate::describe_estimates;
 pub use families::{Buckets, Families, Family};

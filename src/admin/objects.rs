@@ -14,9 +14,10 @@ use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Explanation};
 use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
-    check::{Finding, shorten},
+    check::{Finding, Help, shorten},
     collections::CollectBTree as _,
     health::Health,
+    help,
 };
 use mcdns_runtime::{Problem, SourceId, mark_repeats};
 use serde::{Deserialize, Serialize};
@@ -52,7 +53,8 @@ pub struct ExplainedObject {
     /// Up to 100 names in each view, without levels.
     pub names: Vec<ObjectName>,
     /// Up to 100 findings about it.
-    pub findings: Vec<String>,
+    #[schema(value_type = Vec<String>)]
+    pub findings: Vec<Help>,
     /// If it has no names: up to 100 other namespaces that have a workload of this kind and name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_namespaces: Vec<String>,
@@ -110,7 +112,7 @@ pub fn parse_workload(kind: &str, namespace: &str, name: &str) -> Result<Workloa
         ApiError::new(StatusCode::BAD_REQUEST, format!("`{}` is not a valid {what}", shorten(text))).about(what)
     };
     let kinds = || WorkloadKind::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", ");
-    let kind = parse_kind(kind).ok_or_else(|| invalid(kind, "kind").help(&format!("write one of {}", kinds())))?;
+    let kind = parse_kind(kind).ok_or_else(|| invalid(kind, "kind").help(format!("write one of {}", kinds())))?;
     for (text, what) in [(namespace, "namespace"), (name, "name")] {
         let is_plain = |one: char| one.is_ascii_lowercase() || one.is_ascii_digit();
         if text.len() > 253
@@ -137,7 +139,7 @@ pub(crate) fn describe_findings<'d>(
     engine: &Engine,
     workload: &WorkloadRef,
     findings: impl Iterator<Item = &'d Finding>,
-) -> Vec<String> {
+) -> Vec<Help> {
     let is_about_workload = |finding: &&Finding| {
         let subject = finding.subject.as_ref().and_then(|subject| engine.inspect().workload_of(subject));
         subject.is_some_and(|(other, _)| other == *workload)
@@ -146,7 +148,10 @@ pub(crate) fn describe_findings<'d>(
     let mut problems: Vec<_> = findings.map(|one| Problem::new(SourceId::ENGINE, one.clone())).collect();
     mark_repeats(&mut problems);
     problems.retain(|problem| !problem.is_repeat());
-    problems.iter().map(|one| format!("{}: {}", one.shown_object().unwrap_or_default(), one.summary())).collect()
+    problems
+        .iter()
+        .map(|one| help!("{}: {}", one.shown_object().unwrap_or_default(), one.summary_with_commands()))
+        .collect()
 }
 
 /// Returns the other namespaces that have a workload of the same kind and name, in alphabetical order.

@@ -7,7 +7,10 @@
 use std::collections::BTreeMap;
 
 use mcdns_engine::NameState;
-use mcdns_model::check::checklist::{Check, ScopeVerdicts, Verdict};
+use mcdns_model::check::{
+    CommandFlags,
+    checklist::{Check, ScopeVerdicts, Verdict},
+};
 use mcdns_runtime::{Audience, Extent, now};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -78,6 +81,19 @@ pub struct Overview {
     /// All views, in the order of the settings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub views: Vec<ViewSummary>,
+}
+
+impl Overview {
+    /// Adds flags to the commands that it recommends.
+    pub(crate) fn with_flags(mut self, flags: &CommandFlags) -> Self {
+        for check in &mut self.checks {
+            check.add_flags(flags);
+        }
+        for help in self.attention.iter_mut().filter_map(|item| item.help.as_mut()) {
+            *help = help.with_flags(flags);
+        }
+        self
+    }
 }
 
 pub(crate) async fn overview(

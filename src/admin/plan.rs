@@ -8,7 +8,10 @@ use std::{borrow::Cow, sync::Arc};
 use axum::http::StatusCode;
 use mcdns_dns::OwnerName;
 use mcdns_engine::PublishingEstimate;
-use mcdns_model::check::{Finding, FindingCode, OneLine, Reason, Severity};
+use mcdns_model::{
+    check::{Finding, FindingCode, Help, OneLine, Reason, Severity},
+    command, help,
+};
 use mcdns_plan::{Plan, PlanReport, SkipReason};
 use mcdns_publish::{PublishError, Publisher, PublisherViews, Publishing, Reviewed, ZoneReport, usage::ZoneUsage};
 use mcdns_runtime::{RuntimeHandle, SourceId, State, plural};
@@ -104,12 +107,13 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
                 (format!("{} applied{error}\n", plural(step.done, "change")), !whole)
             }
             Reviewed::Outdated => {
-                let help = "print the plan again; held changes have their own checksum and need --force";
-                (format!("no current plan has this checksum; nothing was changed\n  help: {help}\n"), true)
+                let help = Help::from("print the plan again; held changes have their own checksum and need --force");
+                (format!("no current plan has this checksum; nothing was changed{}\n", help.line()), true)
             }
             Reviewed::Failed(PublishError::NotLeader) if publishing.leases().iter().any(|one| !one.2.is_held) => {
-                let help = "send the request to the leader of the site that publishes; see `mcdns sites`";
-                (format!("this replica does not publish every zone; nothing was changed\n  help: {help}\n"), true)
+                let help =
+                    help!("send the request to the leader of the site that publishes; see {}", command!("mcdns sites"));
+                (format!("this replica does not publish every zone; nothing was changed{}\n", help.line()), true)
             }
             Reviewed::Failed(PublishError::NotLeader) => {
                 ("this replica is not the leader; send the request to the leader\n".to_owned(), true)

@@ -154,8 +154,8 @@ async fn release_records(admin: &Admin, checksum: &str) -> Result<String> {
 }
 
 pub(crate) fn action_error(error: &ActionError) -> ApiError {
-    let is_refused = matches!(error, ActionError::Refused(_));
-    ApiError::new(if is_refused { StatusCode::CONFLICT } else { StatusCode::BAD_GATEWAY }, error)
+    let is_refused = matches!(error, ActionError::Refused(..));
+    ApiError::of(if is_refused { StatusCode::CONFLICT } else { StatusCode::BAD_GATEWAY }, error)
 }
 
 async fn release_changes(admin: &Admin, checksum: &str) -> Result<String> {

@@ -4,7 +4,7 @@ use std::{error::Error, time::Duration};
 
 use axum::http::StatusCode;
 use mcdns_control::delegate::Delegate;
-use mcdns_model::check::causes;
+use mcdns_model::check::{HasHelp, causes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -47,11 +47,13 @@ impl Admin {
 }
 
 /// Awaits a request to the host cluster. An error or a timeout becomes a 502 response.
-pub(crate) async fn at_host<T, E: Error>(request: impl Future<Output = std::result::Result<T, E>>) -> Result<T> {
+pub(crate) async fn at_host<T, E: Error + HasHelp>(
+    request: impl Future<Output = std::result::Result<T, E>>,
+) -> Result<T> {
     let failure = match tokio::time::timeout(HOST_LIMIT, request).await {
         Ok(Ok(result)) => return Ok(result),
         Ok(Err(error)) => {
-            let mut failure = ApiError::new(StatusCode::BAD_GATEWAY, &error);
+            let mut failure = ApiError::of(StatusCode::BAD_GATEWAY, &error);
             failure.error.extend(error.source().map(|cause| format!(": {}", causes(cause))));
             failure
         }

@@ -103,7 +103,7 @@ impl Selector {
         let kind = kinds.first().copied().unwrap_or(WorkloadKind::Service);
         if let Some(other) = kinds.iter().find(|other| **other != kind) {
             let error = ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, format!("{self} has several kinds"));
-            return Err(error.help(&format!("write {}/{self} or {}/{self}", kind.as_str(), other.as_str())));
+            return Err(error.help(format!("write {}/{self} or {}/{self}", kind.as_str(), other.as_str())));
         }
         parse_workload(kind.as_str(), self.namespace.as_deref().unwrap_or_default(), &self.name)
     }

@@ -125,5 +125,5 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
         topology.simulate(*simulator, &scenario, times, &destinations, &views)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
-    simulation.map_err(|unknown| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))
+    simulation.map_err(|unknown| ApiError::of(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))
 }

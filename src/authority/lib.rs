@@ -31,6 +31,10 @@ pub use dnssec::{DnssecStatus, KeyStatus, Phase, RolloverError, RolloverStatus, 
 pub use update::DynamicZone;
 
 use dnssec::OmittedSigning;
+use mcdns_model::{
+    check::{HasHelp, Help},
+    command, help,
+};
 use sites::SiteViews;
 use store::{Document, Store, StoreError};
 
@@ -45,30 +49,46 @@ pub struct Authority {
 
 /// A zone needs storage, and there is none.
 #[derive(Debug, Error)]
-#[error(
-    "{0} has update or dnssec in serve.zones, but without Kubernetes there is no place for its records or keys\n  \
-     help: set stateDir, or use --state-dir"
-)]
+#[error("{0} has update or dnssec in serve.zones, but without Kubernetes there is no place for its records or keys")]
 pub struct NoStorage(OwnerName);
 
-/// Why a command for lost keys or records has no effect. The text may end with a help line.
+impl HasHelp for NoStorage {
+    fn helps(&self) -> Vec<Help> {
+        vec!["set stateDir, or use --state-dir".into()]
+    }
+}
+
+/// Why a command for lost keys or records has no effect.
 #[derive(Debug, Error)]
 pub enum ActionError {
     /// The command does not apply to the current state, or to this replica.
     #[error("{0}")]
-    Refused(String),
+    Refused(String, Option<Help>),
     /// The keys or records cannot be read or written.
     #[error("{0}")]
     Store(String),
 }
 
+impl HasHelp for ActionError {
+    fn helps(&self) -> Vec<Help> {
+        match self {
+            Self::Refused(_, help) => Vec::from_iter(help.clone()),
+            Self::Store(_) => Vec::new(),
+        }
+    }
+}
+
 impl ActionError {
+    fn refused(why: impl Into<String>, help: impl Into<Help>) -> Self {
+        Self::Refused(why.into(), Some(help.into()))
+    }
+
     fn read_only() -> Self {
-        Self::Refused("this replica is host-only, and writes nothing\n  help: ask a replica that writes".to_owned())
+        Self::refused("this replica is host-only, and writes nothing", "ask a replica that writes")
     }
 
     fn not_coordinator(why: &str) -> Self {
-        Self::Refused(format!("{why}\n  help: ask the coordinator, or move that role with `mcdns coordinator SITE`"))
+        Self::refused(why, help!("ask the coordinator, or move that role with {}", command!("mcdns coordinator SITE")))
     }
 
     fn failed(store: &impl Display, error: &StoreError) -> Self {

@@ -34,6 +34,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, Reason},
     collections::CollectBTree as _,
+    command, help,
 };
 use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, SourceStatus, error_chain};
 use mcdns_state::StateDirectory;
@@ -242,19 +243,21 @@ impl StoreError {
         let (reason, help) = match self {
             Self::Refused(_) => (
                 Reason::ZoneStoreRefused,
-                "let mcdns create that kind in the system namespace, and list, watch and update this one",
+                "let mcdns create that kind in the system namespace, and list, watch and update this one".into(),
             ),
-            Self::Damaged(_) | Self::Lost(_) => {
-                (Reason::ZoneStoreDamaged, "correct it, or restore it from a backup; mcdns does not overwrite it")
-            }
+            Self::Damaged(_) | Self::Lost(_) => (
+                Reason::ZoneStoreDamaged,
+                "correct it, or restore it from a backup; mcdns does not overwrite it".into(),
+            ),
             Self::Unavailable(_) | Self::Conflict => {
-                (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume")
+                (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume".into())
             }
-            Self::Awaited(_) | Self::Outdated(_) => {
-                (Reason::KeysAwaited, "check with `mcdns sites` that all servers are linked, report, and sign the zone")
-            }
+            Self::Awaited(_) | Self::Outdated(_) => (
+                Reason::KeysAwaited,
+                help!("check with {} that all servers are linked, report, and sign the zone", command!("mcdns sites")),
+            ),
             Self::Held(checksum) => {
-                let help = format!("restore it, or delete the records with `mcdns release {checksum}`");
+                let help = help!("restore it, or delete the records with {}", command!("mcdns release {}", checksum));
                 return Finding::new(Reason::DeletionHeld, message).help(help);
             }
             Self::Unmarked(cause) => return cause.diagnose(message),
@@ -473,7 +476,8 @@ impl Store {
             Document::Records if !versions.is_empty() && text.len() + versions.len() + set_aside > MAX_DATA => {
                 return Err(StoreError::Unavailable(format!(
                     "it is full, because {VERSIONS_KEY} keeps each deletion until all server sites have stored it \
-                     (bring back or unlink a server that `mcdns sites` shows as silent)"
+                     (bring back or unlink a server that {} shows as silent)",
+                    command!("mcdns sites")
                 )));
             }
             Document::Records => {

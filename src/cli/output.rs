@@ -4,6 +4,8 @@
 //! terminals; in a pipe, a table has one row per line with tabs between the cells. Coloured text and table cells may
 //! come from Kubernetes objects, so their control characters are escaped.
 
+#[path = "output/errors.rs"]
+mod errors;
 #[path = "output/notation.rs"]
 mod notation;
 #[path = "output/table.rs"]
@@ -18,11 +20,14 @@ use std::{
 use indicatif::{ProgressBar, ProgressStyle, WeakProgressBar};
 use mcdns_kube_client::may_be_prompting;
 pub(crate) use mcdns_model::check::shell_word as quote;
-use mcdns_model::check::{Finding, OneLine, Severity, escape_invisible};
+use mcdns_model::check::{Finding, Help, OneLine, Severity, escape_invisible};
 pub use mcdns_runtime::plural;
 use serde::Serialize;
 
-pub(crate) use self::notation::Notation;
+pub(crate) use self::{
+    errors::{error_helps, error_message, format_error},
+    notation::Notation,
+};
 
 /// When to use colours; the help of `--color` shows these lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -90,8 +95,7 @@ fn format_finding(finding: &Finding, coloured: bool) -> String {
         Severity::Warning => Paint::Odd,
         Severity::Info => Paint::Faint,
     };
-    let tag = format!("{}[{}]", finding.severity, finding.code.as_str());
-    finding.to_string().replacen(&tag, &painted(coloured, paint, &tag), 1)
+    finding.render(|tag| painted(coloured, paint, &tag))
 }
 
 impl Output {
@@ -166,6 +170,11 @@ impl Output {
         }
         // A failure to write to standard error cannot be reported anywhere.
         let _ = writeln!(io::stderr().lock(), "{}", escape_invisible(line));
+    }
+
+    /// Writes a line and its help to standard error.
+    pub(crate) fn advise(self, line: &str, help: impl Into<Help>) {
+        self.say(&format!("{line}{}", help.into().line()));
     }
 
     /// Writes an error with its causes to standard error, followed by any help on separate lines.
@@ -250,28 +259,6 @@ fn animate(spinner: &WeakProgressBar) {
     }
 }
 
-/// An error with its causes on one line, followed by the help texts of all parts.
-pub(crate) fn format_error(error: &anyhow::Error) -> String {
-    const HELP: &str = "\n  help: ";
-    // This error only puts the name of a layer before its cause.
-    let is_wrapper = |error: &(dyn std::error::Error + 'static)| {
-        error.downcast_ref::<Box<kube::Error>>().is_some_and(|error| matches!(**error, kube::Error::Service(_)))
-    };
-    let parts: Vec<String> = error.chain().filter(|error| !is_wrapper(*error)).map(ToString::to_string).collect();
-    let mut messages = Vec::new();
-    let mut help = String::new();
-    for part in &parts {
-        let (message, more) =
-            part.split_once(HELP).map_or((part.as_str(), None), |(message, more)| (message, Some(more)));
-        // Some errors include their cause in their own message.
-        if !messages.last().is_some_and(|last: &&str| last.ends_with(message)) {
-            messages.push(message);
-        }
-        help.extend(more.map(|more| format!("{HELP}{more}")));
-    }
-    messages.join(": ") + &help
-}
-
 fn painted(colours: bool, paint: Paint, text: &str) -> String {
     if !colours {
         return text.to_owned();
@@ -307,17 +294,5 @@ mod tests {
         assert_eq!(painted, "\u{1b}[32ma\\u{1b}[2J\u{1b}[0m");
         let table = colours.table(&["A", "B"], &[vec![painted.clone(), "x\ty\n\u{1b}[31mz".to_owned()]]);
         assert_eq!(table, format!("A\tB\n{painted}\tx\\ty\\n\\u{{1b}}[31mz\n"));
-    }
-
-    #[test]
-    fn a_repeated_cause_is_printed_once() {
-        let error = anyhow::anyhow!("refused").context("cannot connect: refused").context("no list");
-        assert_eq!(format_error(&error), "no list: cannot connect: refused");
-    }
-
-    #[test]
-    fn help_follows_the_causes_of_an_error() {
-        let error = anyhow::anyhow!("connection refused").context("no program answers\n  help: start one");
-        assert_eq!(format_error(&error), "no program answers: connection refused\n  help: start one");
     }
 }

@@ -1,6 +1,9 @@
 //! The setting `findings.accept`: warnings that the operator has acknowledged, which are downgraded to information.
 
-use mcdns_model::check::{Finding, FindingCode, Reason, Severity, nearest};
+use mcdns_model::{
+    check::{Finding, FindingCode, Reason, Severity, nearest},
+    command, help,
+};
 
 use super::{Settings, layers::Layers, schema};
 
@@ -67,9 +70,10 @@ pub(super) fn read(
 }
 
 fn unknown_code(code: &str) -> Finding {
-    let help = match nearest(code, Reason::listed().map(Reason::as_str)) {
-        Some(known) => format!("did you mean `{known}`?"),
-        None => "remove the entry; `mcdns findings -o json` shows the code and the reason of each finding".to_owned(),
+    let help = if let Some(known) = nearest(code, Reason::listed().map(Reason::as_str)) {
+        help!("did you mean `{known}`?")
+    } else {
+        help!("remove the entry; {} shows the code and the reason of each finding", command!("mcdns findings -o json"))
     };
     let message = "is neither the code nor the reason of a finding, so the entry has no effect";
     let finding = Finding::new(FindingCode::RefusedSetting, message).help(help);

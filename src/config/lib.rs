@@ -260,9 +260,10 @@ impl SettingsError {
     /// Creates the error. Messages quote invalid values, so credentials in URLs are redacted here.
     fn new(mut findings: Vec<Finding>) -> Self {
         for Finding { field, message, help, .. } in &mut findings {
-            for text in field.iter_mut().chain([message]).chain(help) {
+            for text in field.iter_mut().chain([message]) {
                 *text = redact::urls(text);
             }
+            *help = help.as_deref().map(|help| redact::urls(help).into());
         }
         Self { findings }
     }

@@ -89,7 +89,7 @@ impl Node {
                     message.truncate(end);
                 }
                 let finding = Finding::new(FindingCode::Syntax, message).at(file, line, column);
-                Err(Box::new(Finding { help: paste_hint(text), ..finding }))
+                Err(Box::new(Finding { help: paste_hint(text).map(Into::into), ..finding }))
             }
         }
     }

@@ -8,7 +8,7 @@ use kube::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_engine::CORDON_ANNOTATION;
-use mcdns_model::check::OneLine;
+use mcdns_model::{check::OneLine, command, help};
 use mcdns_runtime::plural;
 use serde_json::json;
 
@@ -18,11 +18,6 @@ use crate::join::{ControlError, Place, objects};
 const MANAGER: &str = "mcdns-cordon";
 /// Value of the annotation if no reason is given.
 pub(crate) const NO_REASON: &str = "true";
-/// Help for a cluster that has no KubeFedCluster, because another tool or a linked site may have registered it.
-const OTHER_INVENTORIES: &str = "\n  help: for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate \
-                                 --field-manager=mcdns-cordon` on its Cluster or Secret: mcdns.io/cordon=true cordons it, \
-                                 and mcdns.io/cordon- undoes that\n  \
-                                 help: for a cluster of a linked site, this host needs its Sites; `mcdns link CONTEXT...` restores them";
 
 /// Sets the annotation, with the reason as its value, or removes it (`None`). Returns its previous value.
 ///
@@ -40,8 +35,16 @@ pub async fn set(
     let api_error = || ControlError::api(format!("{verb} {cluster}"), Place::Host);
     let Some(before) = find(host, &clusters, cluster).await? else {
         let mut error = unknown(&clusters, namespace, cluster).await;
-        if let ControlError::NoCluster { known, .. } = &mut error {
-            known.push_str(OTHER_INVENTORIES);
+        if let ControlError::NoCluster { helps, .. } = &mut error {
+            helps.push(
+                "for a cluster of Karmada, FSM or Argo CD, use `kubectl annotate --field-manager=mcdns-cordon` on its \
+                 Cluster or Secret: mcdns.io/cordon=true cordons it, and mcdns.io/cordon- undoes that"
+                    .into(),
+            );
+            helps.push(help!(
+                "for a cluster of a linked site, this host needs its Sites; {} restores them",
+                command!("mcdns link CONTEXT...")
+            ));
         }
         return Err(error);
     };
@@ -103,5 +106,5 @@ pub(crate) async fn unknown(clusters: &Api<DynamicObject>, namespace: &str, clus
     } else {
         format!("there are {}", names.join(", "))
     };
-    ControlError::NoCluster { namespace: namespace.to_owned(), name: cluster.to_owned(), known }
+    ControlError::NoCluster { namespace: namespace.to_owned(), name: cluster.to_owned(), helps: vec![known.into()] }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kube::Client;
 use mcdns_api::{Condition, policy::LastValid};
 use mcdns_model::{
-    check::{OneLine, causes},
+    check::{HasHelp, Help, OneLine, causes},
     traffic::{Drain, DrainStatus},
 };
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     ApiError,
     host::{ApiPath, DRAINS, Host},
+    installation::apply_crds_help,
     traffic::wire,
 };
 
@@ -42,7 +43,7 @@ pub struct StoredDrain {
 
 /// Why a request about Drains failed.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {action} in the host cluster: {}{}", causes(.error), self.help())]
+#[error("cannot {action} in the host cluster: {}", causes(.error))]
 pub struct DrainError {
     action: String,
     error: ApiError,
@@ -173,19 +174,19 @@ impl DrainError {
         use ApiError::{Conflict, Server, Throttled, TimedOut, Unreachable};
         matches!(self.error, Conflict { .. } | Server { .. } | Throttled { .. } | TimedOut { .. } | Unreachable(_))
     }
+}
 
-    fn help(&self) -> &'static str {
-        match self.error {
-            ApiError::KindMissing { .. } => {
-                "\n  help: kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename \
-                 deploy/crds"
-            }
+impl HasHelp for DrainError {
+    fn helps(&self) -> Vec<Help> {
+        let help = match self.error {
+            ApiError::KindMissing { .. } => apply_crds_help(),
             ApiError::Forbidden { .. } => {
-                "\n  help: managing drains needs get, list, create, update and delete on drains.mcdns.io in the system \
-                 namespace"
+                "managing drains needs get, list, create, update and delete on drains.mcdns.io in the system namespace"
+                    .into()
             }
-            ApiError::NotFound => "\n  help: name the namespace that mcdns is installed in with --kubefed-namespace",
-            _ => "",
-        }
+            ApiError::NotFound => "name the namespace that mcdns is installed in with --kubefed-namespace".into(),
+            _ => return Vec::new(),
+        };
+        vec![help]
     }
 }

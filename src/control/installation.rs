@@ -6,8 +6,12 @@ use futures::future::join_all;
 use kube::Client;
 use mcdns_api::crd;
 use mcdns_model::{
-    check::checklist::{Check, Verdict},
+    check::{
+        Help,
+        checklist::{Check, Verdict},
+    },
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    command, help,
 };
 use serde_json::Value;
 
@@ -34,15 +38,14 @@ pub async fn check_crds(client: &Client) -> Check {
             Err(_) => return Check::skipped("CRDs", "not checked, because they cannot be read"),
         }
     }
-    let help =
-        "run `kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds`";
+    let help = apply_crds_help();
     if missing.len() == all.len() {
-        check.add(Verdict::Error, "none is installed", format!("choose the host cluster with --context, or {help}"));
+        check.add(Verdict::Error, "none is installed", help!("choose the host cluster with --context, or {}", &help));
     } else if !missing.is_empty() {
-        check.add(Verdict::Warning, format!("not installed: {}", missing.join(", ")), help);
+        check.add(Verdict::Warning, format!("not installed: {}", missing.join(", ")), &help);
     }
     if let Some(oldest) = versions.first() {
-        check.summary = format!("version {oldest}");
+        check.summary = help!("version {oldest}");
         if *oldest < crd::VERSION {
             check.add(Verdict::Warning, format!("this release has version {}", crd::VERSION), help);
         }
@@ -99,12 +102,12 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
     let describe = |object: &Value| {
         let [namespace, name] = ["namespace", "name"].map(|field| text(&object["metadata"][field]));
         let kind = text(&object["resource"]);
-        format!("run `kubectl -n {namespace} describe {kind} {name}`")
+        help!("run {}", command!("kubectl -n {} describe {} {}", namespace, kind, name))
     };
     for pod in pods.iter().filter(|pod| !is_ready(pod)) {
         let name = text(&pod["metadata"]["name"]);
         let (verdict, why) = why_unready(pod, reasons.get(name).map(String::as_str));
-        let help = if unpulled_image(pod).is_some() { IMAGE_HELP.to_owned() } else { describe(pod) };
+        let help = if unpulled_image(pod).is_some() { IMAGE_HELP.into() } else { describe(pod) };
         check.add(verdict, format!("Pod {name} {why}"), help);
     }
     let help = workloads.iter().chain(pods).next().map(describe).unwrap_or_default();
@@ -176,9 +179,17 @@ pub async fn check_leader(client: &Client, namespace: &str, kind: &str) -> Optio
     let condition = conditions.find(|one| one["type"] == kind)?;
     let verdict = [Verdict::Ok, Verdict::Warning].into_iter().find(|one| condition["reason"] == one.reason());
     let mut check = Check::new("leader", "as last written to the Domain");
-    let help = format!("run `kubectl -n {namespace} describe domains.multiclusterdns.kubefed.io`");
+    let help = help!("run {}", command!("kubectl -n {} describe domains.multiclusterdns.kubefed.io", namespace));
     check.add(verdict.unwrap_or(Verdict::Error), text(&condition["message"]), help);
     Some(check)
+}
+
+/// Says how to install or upgrade the CRDs.
+pub(crate) fn apply_crds_help() -> Help {
+    help!(
+        "run {}",
+        command!("kubectl apply --server-side --force-conflicts --field-manager=mcdns-install --filename deploy/crds")
+    )
 }
 
 fn text(value: &Value) -> &str {

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use kube::Client;
 use mcdns_engine::CORDON_ANNOTATION;
 use mcdns_model::{
-    check::{OneLine, causes},
+    check::{HasHelp, OneLine, causes},
     collections::CollectBTree as _,
     site::operations::Order,
 };
@@ -59,6 +59,8 @@ pub struct OrderError {
     action: String,
     error: ApiError,
 }
+
+impl HasHelp for OrderError {}
 
 /// The subscriber that carries out orders while this replica leads.
 #[derive(Debug)]

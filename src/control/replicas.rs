@@ -5,7 +5,11 @@ use std::{pin::pin, time::Duration};
 use futures::future::{Either, select};
 use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core::v1::Pod};
 use kube::{Api, Client, api::PostParams, client::UpgradeConnectionError};
-use mcdns_model::{check::OneLine, collections::StableSort as _};
+use mcdns_model::{
+    check::{HasHelp, Help, OneLine},
+    collections::StableSort as _,
+    help,
+};
 use serde_json::Value;
 use tokio::{io::DuplexStream, time::timeout};
 
@@ -18,8 +22,7 @@ const PORT: &str = "admin";
 /// Timeout of each request to the API server.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const BUFFER: usize = 64 << 10;
-const PROXY_HELP: &str =
-    "\n  help: networkPolicy.adminFrom must admit the API server, and admin.authenticate must not be `all`";
+const PROXY_HELP: &str = "networkPolicy.adminFrom must admit the API server, and admin.authenticate must not be `all`";
 
 /// A running Pod of mcdns.
 #[derive(Clone)]
@@ -35,10 +38,7 @@ pub struct Replica {
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicaError {
     /// The API server denies permission.
-    #[error(
-        "cannot {action}: {cause}\n  help: this needs list on pods, and get and create on pods/portforward, in the \
-         namespace of mcdns; to read only, the chart's viewer role is enough"
-    )]
+    #[error("cannot {action}: {cause}")]
     Api {
         /// The failed action.
         action: String,
@@ -46,21 +46,35 @@ pub enum ReplicaError {
         cause: String,
     },
     /// The request has failed for another reason.
-    #[error("cannot {action}: {cause}{help}\n  help: to ask a server directly, name it with --admin ADDR:PORT")]
+    #[error("cannot {action}: {cause}")]
     Failed {
         /// The failed action.
         action: String,
         /// Why it failed.
         cause: String,
-        /// A help line for this cause, or nothing.
-        help: &'static str,
+        /// What to do about this cause.
+        helps: Vec<Help>,
     },
     /// No Pod matches.
-    #[error(
-        "no running Pod has the label {SELECTOR} and a port named {PORT}\n  help: choose the host cluster with --context, \
-         or name a server with --admin ADDR:PORT"
-    )]
+    #[error("no running Pod has the label {SELECTOR} and a port named {PORT}")]
     NotFound,
+}
+
+impl HasHelp for ReplicaError {
+    fn helps(&self) -> Vec<Help> {
+        match self {
+            Self::Api { .. } => vec![help!(
+                "this needs list on pods, and get and create on pods/portforward, in the namespace of mcdns; to read \
+                 only, the chart's viewer role is enough"
+            )],
+            Self::Failed { helps, .. } => {
+                [helps.clone(), vec!["to ask a server directly, name it with --admin ADDR:PORT".into()]].concat()
+            }
+            Self::NotFound => {
+                vec!["choose the host cluster with --context, or name a server with --admin ADDR:PORT".into()]
+            }
+        }
+    }
 }
 
 /// Lists the replicas in the system namespace, or else in any: the holder of `lease` first, then those that are ready.
@@ -149,7 +163,7 @@ impl Replica {
             match get(client, &action, &format!("{path}/api/v1/publishers")).await {
                 Ok(_) => return Ok(Some((client.clone(), path))),
                 Err(ReplicaError::Failed { action, cause, .. }) => {
-                    return Err(ReplicaError::Failed { action, cause, help: PROXY_HELP });
+                    return Err(ReplicaError::Failed { action, cause, helps: vec![PROXY_HELP.into()] });
                 }
                 Err(_) => {}
             }
@@ -171,7 +185,7 @@ impl Replica {
         let mut forwarder = request(action.clone(), pods.portforward(&self.name, &[self.port])).await?;
         let channels = forwarder.take_stream(self.port).zip(forwarder.take_error(self.port));
         let (mut forwarded, error) =
-            channels.ok_or(ReplicaError::Failed { action, cause: "no stream".to_owned(), help: "" })?;
+            channels.ok_or(ReplicaError::Failed { action, cause: "no stream".to_owned(), helps: Vec::new() })?;
         let (near, mut far) = tokio::io::duplex(BUFFER);
         let pod = self.name.clone();
         // The kubelet reports a refused connection on a channel of its own, and leaves the stream open.
@@ -212,6 +226,6 @@ async fn request<T>(action: String, request: impl Future<Output = kube::Result<T
     Err(if is_forbidden {
         ReplicaError::Api { action, cause }
     } else {
-        ReplicaError::Failed { action, cause, help: failure.help() }
+        ReplicaError::Failed { action, cause, helps: failure.helps() }
     })
 }

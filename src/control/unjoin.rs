@@ -94,8 +94,8 @@ pub async fn unjoin(
     let found = cordon::find(host, &clusters, name).await?;
     if found.is_none() && !request.force {
         let mut error = cordon::unknown(&clusters, &request.namespace, name).await;
-        if let ControlError::NoCluster { known, .. } = &mut error {
-            known.push_str("; if it was deleted, --force removes the objects that join created for it");
+        if let ControlError::NoCluster { helps, .. } = &mut error {
+            helps.push("if it was deleted, --force removes the objects that join created for it".into());
         }
         return Err(error);
     }

@@ -19,7 +19,7 @@ use crate::{
     ObjectKey, Timestamp,
     check::{Finding, Reason, Severity},
     collections::SortedMap,
-    stored,
+    command, help, stored,
 };
 
 /// How long the remaining items of a hold stay in effect after one item has returned. Backups are restored one object
@@ -88,7 +88,8 @@ pub fn still_in_effect(keys: &BTreeSet<ObjectKey>, checksum: &str, system_namesp
     let findings = by_namespace.into_values().map(|(first, count)| {
         let more = if count > 1 { format!(", like {} more of this namespace", count - 1) } else { String::new() };
         let message = format!("it is deleted but remains in effect{more}, because a mass deletion is held");
-        let help = format!("if the deletion is intended, have an operator run `mcdns release {checksum}`");
+        let help =
+            help!("if the deletion is intended, have an operator run {}", command!("mcdns release {}", checksum));
         Finding::new(Reason::StillInEffect, message).with_severity(Severity::Warning).with_subject(first).help(help)
     });
     findings.collect()

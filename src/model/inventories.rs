@@ -12,7 +12,9 @@ use crate::{
     ClusterFact, ClusterName, Inventory, Object, ObjectKey, Observation, Resource, ResourceKind, Scope,
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
+    command,
     discovery::{CLUSTER_NAME_LABEL, INVENTORY_LABEL},
+    help,
 };
 
 /// The entries of all inventories, and the entry that is chosen for each cluster name.
@@ -195,7 +197,7 @@ fn joined_twice(twin: &str) -> Finding {
     let message =
         format!("is the same cluster as {twin}, so a cordon of only one withdraws no address, and a drain is blocked");
     let finding = Finding::new(Reason::ClusterJoinedTwice, message).with_severity(Severity::Warning);
-    finding.help("remove one of the two members, for example with `mcdns unjoin NAME`")
+    finding.help(help!("remove one of the two members, for example with {}", command!("mcdns unjoin NAME")))
 }
 
 fn cluster_fact(object: &Object) -> Option<&ClusterFact> {

@@ -82,6 +82,9 @@ pub enum SkipReason {
     Policy(String),
     /// The provider does not support the records. Contains the reason.
     Unpublishable(String),
+    /// A delegation or a DNAME at the provider hides the name. Contains the reason.
+    #[serde(rename = "unpublishable")]
+    Occluded(String),
     /// The desired records are not fully known yet. Contains the reason.
     Unsettled(String),
     /// The existing records could not be read. Contains the provider's error.
@@ -246,22 +249,50 @@ pub(crate) fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) ->
     })
 }
 
-impl SkipReason {
-    /// The reason for a name at or below a delegation that exists in the publisher's zone.
-    pub fn occluded(delegation: &OwnerName) -> Self {
-        Self::Unpublishable(Self::occlusion(&format!(
+/// Why a provider cannot store a name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unpublishable {
+    /// A sentence without a full stop.
+    pub why: String,
+    /// Whether the cause is a delegation or another zone at the provider, and not the records themselves.
+    pub is_occluded: bool,
+}
+
+impl Unpublishable {
+    /// The provider does not support the records.
+    pub fn new(why: impl Into<String>) -> Self {
+        Self { why: why.into(), is_occluded: false }
+    }
+
+    /// The name is occluded, for example by a DNAME.
+    pub fn occluded(why: &str) -> Self {
+        Self { why: format!("{}: {why}", FindingCode::ZoneOccluded.as_str()), is_occluded: true }
+    }
+
+    /// The name is at or below a delegation that exists in the publisher's zone.
+    pub fn delegated(delegation: &OwnerName) -> Self {
+        Self::occluded(&format!(
             "the NS records of {delegation} delegate the name to other servers; publish it there, or delete them"
-        )))
+        ))
     }
+}
 
-    /// Formats the reason for skipping an occluded name, such as one below a delegation or a DNAME.
-    pub fn occlusion(why: &str) -> String {
-        format!("{}: {why}", FindingCode::ZoneOccluded.as_str())
+impl std::fmt::Display for Unpublishable {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.why)
     }
+}
 
-    /// True for a reason from [`SkipReason::occluded`].
+impl From<Unpublishable> for SkipReason {
+    fn from(Unpublishable { why, is_occluded }: Unpublishable) -> Self {
+        if is_occluded { Self::Occluded(why) } else { Self::Unpublishable(why) }
+    }
+}
+
+impl SkipReason {
+    /// True for [`SkipReason::Occluded`].
     pub fn is_occluded(&self) -> bool {
-        matches!(self, Self::Unpublishable(why) if why.starts_with(FindingCode::ZoneOccluded.as_str()))
+        matches!(self, Self::Occluded(_))
     }
 }
 
@@ -270,7 +301,7 @@ impl std::fmt::Display for SkipReason {
         match self {
             Self::NotOurs(ownership) => write!(f, "the existing records are {ownership}"),
             Self::Policy(detail) => write!(f, "the policy does not allow: {detail}"),
-            Self::Unpublishable(detail) => write!(f, "cannot be published there: {detail}"),
+            Self::Unpublishable(detail) | Self::Occluded(detail) => write!(f, "cannot be published there: {detail}"),
             Self::Unsettled(detail) => write!(f, "the existing records stay for now: {detail}"),
             Self::Unreadable(detail) => write!(f, "the existing records cannot be read: {detail}"),
             Self::Quarantined(detail) => write!(f, "was rejected and will be retried: {detail}"),

@@ -16,7 +16,9 @@ use mcdns_model::collections::CollectBTree as _;
 use serde::{Deserialize, Serialize};
 
 use self::name::NamePlanner;
-use super::{Change, Content, CurrentName, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped};
+use super::{
+    Change, Content, CurrentName, CurrentZone, Group, Ownership, Plan, RecordSet, SkipReason, Skipped, Unpublishable,
+};
 
 /// The desired records of one name, in the provider's form.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +51,20 @@ pub struct Omission {
     pub types: Vec<RecordType>,
     /// What is left out and why.
     pub why: String,
+    /// Whether the cause is a delegation or another zone at the provider, and not the records themselves.
+    pub is_occluded: bool,
+}
+
+impl Omission {
+    /// An omission because of the records themselves.
+    pub fn new(types: Vec<RecordType>, why: String) -> Self {
+        Self { types, why, is_occluded: false }
+    }
+
+    /// How a plan reports it.
+    pub fn skip_reason(&self) -> SkipReason {
+        Unpublishable { why: self.why.clone(), is_occluded: self.is_occluded }.into()
+    }
 }
 
 /// Which kinds of change are allowed.
@@ -132,11 +148,11 @@ pub fn plan_with_omissions<'a>(
         }
         for omission in omissions.get(owner).into_iter().flatten() {
             omission.types.iter().for_each(|&record_type| planner.omit(record_type));
-            planner.skip(SkipReason::Unpublishable(omission.why.clone()));
+            planner.skip(omission.skip_reason());
         }
         if let Some((cut, servers)) = foreign_delegation(zone, current, desired, owner) {
             let is_glue = matches!(&servers.content, Content::Data(data) if data.contains(owner.as_wire()));
-            planner.refuse(&SkipReason::occluded(&cut), |family| match family {
+            planner.refuse(&Unpublishable::delegated(&cut).into(), |family| match family {
                 RecordType::NS | RecordType::DS => cut != *owner,
                 RecordType::A => !is_glue,
                 _ => true,
@@ -146,7 +162,7 @@ pub fn plan_with_omissions<'a>(
             let why = format!(
                 "the DNAME record at {name} redirects the name; publish it at the target, or delete that record"
             );
-            planner.refuse(&SkipReason::Unpublishable(SkipReason::occlusion(&why)), |_| true);
+            planner.refuse(&Unpublishable::occluded(&why).into(), |_| true);
         }
         changes.extend(planner.plan());
         planner.skipped.into_iter().for_each(skip);

@@ -29,7 +29,7 @@ mod render;
 mod takeover;
 mod urgency;
 
-pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped};
+pub use change::{Change, HeldChanges, HeldWhy, Plan, SkipReason, Skipped, Unpublishable};
 pub use compute::{Desired, Omission, PlanOptions, Policy, plan, plan_delegated_name, plan_names, plan_with_omissions};
 pub use group::{Content, Group, RecordSet, type_family};
 pub use guard::CurrentHold;
@@ -37,6 +37,6 @@ pub use guard::{Guard, GuardOptions, World};
 
 pub use current::{Beside, CurrentName, CurrentZone, ManagerId, ManagerIdError, Mark, Ownership};
 pub use desired::{Infrastructure, RoutedSet, WantedName};
-pub use render::{PlanReport, to_markdown, to_text};
+pub use render::{PlanLine, PlanReport, to_lines, to_markdown, to_text};
 pub use takeover::{FlattenedCname, flattened_cnames};
 pub use urgency::{RateLimit, Urgency, active_targets, level, urgencies};

@@ -34,7 +34,7 @@ impl PlanReport<'_> {
     /// The report as Markdown.
     pub fn to_markdown(self) -> String {
         let mut out = to_markdown(self.plans);
-        let findings = self.findings.iter().map(|finding| finding.to_string().replacen("\n  help: ", "; help: ", 1));
+        let findings = self.findings.iter().map(Finding::one_line);
         for (title, items) in [("Not planned", self.failed.to_vec()), ("Findings", findings.collect())] {
             if !items.is_empty() {
                 line(&mut out, &format!("## {title}\n"));
@@ -50,26 +50,48 @@ impl PlanReport<'_> {
 
 /// Plans as text for people: one line for each set, with signs as in a diff.
 pub fn to_text(plans: &[Plan]) -> String {
-    let mut out = String::new();
+    to_lines(plans).into_iter().map(|line| line.text + "\n").collect()
+}
+
+/// A line of [`to_text`].
+#[derive(Debug)]
+pub struct PlanLine {
+    /// The text, without a line break.
+    pub text: String,
+    /// Whether it shows a set that the change adds.
+    pub is_added: bool,
+    /// Whether it shows a set that the change removes.
+    pub is_removed: bool,
+}
+
+impl PlanLine {
+    fn new(text: &str) -> Self {
+        Self { text: OneLine(text).to_string(), is_added: false, is_removed: false }
+    }
+}
+
+/// The lines of [`to_text`].
+pub fn to_lines(plans: &[Plan]) -> Vec<PlanLine> {
+    let mut out = Vec::new();
     for plan in plans {
         let (create, replace, delete) = plan.counts();
         let summary = format!("{create} to create, {replace} to replace, {delete} to delete");
-        text_line(&mut out, &format!("{} {}: {summary}", plan.publisher, plan.zone.fqdn()));
+        out.push(PlanLine::new(&format!("{} {}: {summary}", plan.publisher, plan.zone.fqdn())));
         for change in &plan.changes {
             text_change(&mut out, change, "  ");
         }
         for held in &plan.held {
-            text_line(&mut out, &format!("  held: {}", held.summary()));
-            text_line(&mut out, &format!("    to release: mcdns.io/release: {}", held.checksum));
+            out.push(PlanLine::new(&format!("  held: {}", held.summary())));
+            out.push(PlanLine::new(&format!("    to release: mcdns.io/release: {}", held.checksum)));
             for change in &held.changes {
                 text_change(&mut out, change, "    ");
             }
         }
         for skipped in &plan.skipped {
-            text_line(&mut out, &format!("  skipped {}: {}", skipped.owner.fqdn(), skipped.why));
+            out.push(PlanLine::new(&format!("  skipped {}: {}", skipped.owner.fqdn(), skipped.why)));
         }
         if !plan.changes.is_empty() {
-            text_line(&mut out, &format!("  checksum {}", plan.checksum));
+            out.push(PlanLine::new(&format!("  checksum {}", plan.checksum)));
         }
     }
     out
@@ -179,16 +201,19 @@ fn short(set: &RecordSet) -> String {
     }
 }
 
-fn text_change(out: &mut String, change: &Change, indent: &str) {
-    text_line(out, &format!("{indent}{} {}  # {}", change.verb(), change.owner().fqdn(), change.reason()));
+fn text_change(out: &mut Vec<PlanLine>, change: &Change, indent: &str) {
+    out.push(PlanLine::new(&format!("{indent}{} {}  # {}", change.verb(), change.owner().fqdn(), change.reason())));
     let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
     let after = change.after().map(Group::sets).unwrap_or_default();
     for set in before.iter().filter(|set| !after.contains(set)) {
-        text_line(out, &format!("{indent}  - {}", with_properties(set, after)));
+        let line = PlanLine::new(&format!("{indent}  - {}", with_properties(set, after)));
+        out.push(PlanLine { is_removed: true, ..line });
     }
     for set in after {
-        let sign = if before.contains(set) { ' ' } else { '+' };
-        text_line(out, &format!("{indent}  {sign} {}", with_properties(set, before)));
+        let is_added = !before.contains(set);
+        let sign = if is_added { '+' } else { ' ' };
+        let line = PlanLine::new(&format!("{indent}  {sign} {}", with_properties(set, before)));
+        out.push(PlanLine { is_added, ..line });
     }
 }
 
@@ -226,11 +251,6 @@ fn escaped(text: &str) -> String {
 /// A code span, or [`escaped`] text if the content could end the span or its cell, or looks like HTML.
 fn code(text: &str) -> String {
     if text.contains(['`', '|', '<']) { escaped(text) } else { format!("`{}`", OneLine(text)) }
-}
-
-/// Appends a line with control characters escaped, because cluster names and provider errors may contain them.
-fn text_line(out: &mut String, text: &str) {
-    line(out, &OneLine(text).to_string());
 }
 
 fn line(out: &mut String, text: &str) {

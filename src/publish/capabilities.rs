@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use mcdns_dns::RecordType;
 use mcdns_model::collections::CollectBTree as _;
-use mcdns_plan::{Infrastructure, WantedName};
-use thiserror::Error;
+use mcdns_plan::{Infrastructure, Unpublishable, WantedName};
 
 /// The record types and features that a provider supports.
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own, and none follows from another")]
@@ -32,11 +31,6 @@ pub struct Capabilities {
     /// Largest number of records at one name; `None` if there is no limit.
     pub max_records: Option<usize>,
 }
-
-/// Why a provider cannot store a name, as a sentence without a full stop.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0}")]
-pub struct Unpublishable(pub String);
 
 impl Capabilities {
     /// Supports plain RRsets of these types, also at wildcards and at the apex, but not the SOA and NS records of the
@@ -69,7 +63,7 @@ impl Capabilities {
             });
             let other = |record_type| !matches!(record_type, RecordType::SOA | RecordType::NS);
             if !self.apex && wanted.rrsets.iter().any(|rrset| other(rrset.record_type)) {
-                return Err(Unpublishable("records at the apex of a zone are not supported there".to_owned()));
+                return Err(Unpublishable::new("records at the apex of a zone are not supported there"));
             }
         }
         let needless = wanted.infrastructure == Some(Infrastructure::Server) && !self.apex_ns;
@@ -77,14 +71,14 @@ impl Capabilities {
             return Ok(None);
         }
         if wanted.owner.is_wildcard() && !self.wildcard {
-            return Err(Unpublishable("wildcards are not supported there".to_owned()));
+            return Err(Unpublishable::new("wildcards are not supported there"));
         }
         if let Some(rrset) = wanted.rrsets.iter().find(|rrset| !self.types.contains(&rrset.record_type)) {
-            return Err(Unpublishable(format!("type {} is not supported there", rrset.record_type)));
+            return Err(Unpublishable::new(format!("type {} is not supported there", rrset.record_type)));
         }
         let records: usize = wanted.rrsets.iter().map(|rrset| rrset.data().len()).sum();
         if let Some(limit) = self.max_records.filter(|&limit| records > limit) {
-            return Err(Unpublishable(format!("it has {records} records, but at most {limit} are supported")));
+            return Err(Unpublishable::new(format!("it has {records} records, but at most {limit} are supported")));
         }
         Ok(Some(wanted))
     }

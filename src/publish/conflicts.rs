@@ -26,7 +26,7 @@ pub fn conflicts(destination: &Destination, view: &ServedView<'_>, omitted: &Omi
                     limits.displace_private_addresses(&mut fitted);
                     limits.raise_ttls(&mut fitted).into_iter().chain(limits.private_address_notice(&fitted)).collect()
                 }
-                Err(why) => vec![Notice::Unsupported(why.0)],
+                Err(refusal) => vec![Notice::Unsupported(refusal.why)],
             };
             found.insert(name.wanted.owner, notices);
         }

@@ -279,7 +279,7 @@ impl DesiredRecords {
         // Omitted records of other types do not affect where traffic goes.
         let is_harmless = |skipped: &Skipped| {
             self.omissions.get(&skipped.owner).into_iter().flatten().any(|omission| {
-                matches!(&skipped.why, SkipReason::Unpublishable(why) if *why == omission.why)
+                skipped.why == omission.skip_reason()
                     && omission.types.iter().all(|one| type_family(*one) != RecordType::A)
             })
         };

@@ -4,10 +4,10 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, Ownership, Plan, PlanOptions, RecordSet, Unpublishable};
 
 use crate::{
-    ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Scope, Translation, Unpublishable,
+    ApplyReport, Batch, Capabilities, PublishError, Publisher, RoutedName, Scope, Translation,
     cache::ProviderCache,
     config::ZoneConfig,
     quarantine::Quarantine,

@@ -63,7 +63,7 @@ mod zone;
 
 pub use apply::{Applied, apply_changes};
 pub use budget::Budget;
-pub use capabilities::{Capabilities, Unpublishable};
+pub use capabilities::Capabilities;
 pub use cause::Cause;
 pub use conflicts::conflicts;
 pub use desired::has_foreign_records;

@@ -10,8 +10,9 @@ use std::{
 
 use mcdns_dns::{OwnerName, RecordType, Ttl};
 use mcdns_model::{
-    check::{Finding, FindingCode, Reason, Severity, shorten},
+    check::{Finding, FindingCode, Help, Reason, Severity, shorten},
     collections::SortedMap,
+    command, help,
 };
 
 /// The most findings of one kind for one zone.
@@ -211,7 +212,7 @@ impl Notice {
     }
 
     #[expect(clippy::too_many_lines, reason = "one arm for each notice")]
-    fn describe(&self, name: &OwnerName) -> (Reason, Severity, String, &'static str) {
+    fn describe(&self, name: &OwnerName) -> (Reason, Severity, String, Help) {
         let hidden = |ancestor: &OwnerName| {
             let parent = ancestor.parent().unwrap_or_else(OwnerName::root);
             format!("{name} keeps another writer's *.{parent} from answering at or below {ancestor}")
@@ -222,23 +223,25 @@ impl Notice {
                 Reason::ForeignAddresses,
                 Severity::Warning,
                 format!("another writer has the {kind} records of {name}, so they do not fail over"),
-                "delete them at the provider",
+                "delete them at the provider".into(),
             ),
-            Self::OverridesWildcard => (Reason::WildcardHidden, Severity::Info, hidden(name), wildcard_help),
+            Self::OverridesWildcard => (Reason::WildcardHidden, Severity::Info, hidden(name), wildcard_help.into()),
             Self::HidesWildcard(ancestor) => {
-                (Reason::WildcardHidden, Severity::Warning, hidden(ancestor), wildcard_help)
+                (Reason::WildcardHidden, Severity::Warning, hidden(ancestor), wildcard_help.into())
             }
             Self::GapInWildcard { host, record } => (
                 Reason::WildcardHidden,
                 Severity::Warning,
                 format!("{name} does not answer at or below {host}, because another writer's {record} exists"),
-                "add that host beside the wildcard",
+                "add that host beside the wildcard".into(),
             ),
             Self::PrivateAddress(address) => (
                 Reason::PrivateAddress,
                 Severity::Warning,
                 format!("the zone is public, but {name} leads to the private address {address}"),
-                "make the load balancer internet-facing, or give the publisher a view with `addresses: [public]`",
+                help!(
+                    "make the load balancer internet-facing, or give the publisher a view with `addresses: [public]`"
+                ),
             ),
             Self::OldestTarget(target) => (
                 Reason::OldestTarget,
@@ -246,68 +249,73 @@ impl Notice {
                 format!(
                     "the targets of {name} differ and have private addresses, so it is a CNAME to the oldest, {target}"
                 ),
-                "write the same target in every cluster; for private clients, give the publisher a view for them",
+                help!(
+                    "write the same target in every cluster; for private clients, give the publisher a view for them"
+                ),
             ),
             Self::PrivateDelegation => (
                 Reason::DelegationBlocked,
                 Severity::Info,
                 format!("{name} is in `delegate`, but {PRIVATE_DELEGATION}"),
-                "create that rule, or list the zone in `zones` instead",
+                "create that rule, or list the zone in `zones` instead".into(),
             ),
             Self::UnrequestedDelegation => (
                 Reason::DelegationUnrequested,
                 Severity::Warning,
                 format!("{name} has its own hosted zone, but is delegated to mcdns without being in `delegate`"),
                 "if clients query mcdns for it, list it in `delegate` and publish it from a second entry; \
-                 otherwise delete its NS records at the provider",
+                 otherwise delete its NS records at the provider"
+                    .into(),
             ),
             Self::HiddenByZone(zone) => (
                 Reason::HiddenByZone,
                 Severity::Warning,
                 format!("the private hosted zone {zone} hides {name} in every VPC that has both zones"),
-                "create a Domain for that zone and add it to `zones`; if no VPC has both, leave it out of `zoneIds`",
+                help!(
+                    "create a Domain for that zone and add it to `zones`; if no VPC has both, leave it out of `zoneIds`"
+                ),
             ),
             Self::TtlRaised(ttl) => (
                 Reason::TtlRaised,
                 Severity::Info,
                 format!("the TTL of {name} is raised to the publisher's minTtl of {ttl} s"),
-                "clients of this provider may take that long to follow a failover",
+                "clients of this provider may take that long to follow a failover".into(),
             ),
             Self::Unsupported(why) => (
                 FindingCode::NotPublished.into(),
                 Severity::Warning,
                 format!("{name} cannot be published in full: {why}"),
-                "`mcdns plan` shows what is published",
+                help!("{} shows what is published", command!("mcdns plan")),
             ),
             Self::Invalid(why) => (
                 FindingCode::NotPublished.into(),
                 Severity::Error,
                 format!("{name} cannot be published: {why}"),
-                "correct that; until then, any existing records stay as they are",
+                "correct that; until then, any existing records stay as they are".into(),
             ),
             Self::Frozen(obstacle) => (
                 Reason::NameFrozen,
                 obstacle.severity(),
                 format!("{name} is frozen, and keeps its records: {obstacle}"),
-                obstacle.help(),
+                obstacle.help().into(),
             ),
             Self::Fallback(obstacle) => (
                 Reason::FallbackSets,
                 obstacle.severity(),
                 format!("{name} has fallback sets, which keep only weights and locations: {obstacle}"),
-                obstacle.help(),
+                obstacle.help().into(),
             ),
             Self::Ignored(why) => (
                 Reason::PropertyIgnored,
                 Severity::Warning,
                 format!("{name} is published, but not as written: {why}"),
-                "`mcdns plan` shows what is published",
+                help!("{} shows what is published", command!("mcdns plan")),
             ),
             Self::FewerAddresses(kept) => (
                 Reason::RrsetTooLarge,
                 Severity::Warning,
                 format!("{name} has only {kept} of its addresses, because the provider cannot store them all"),
-                "put a load balancer in front, or split the workload",
+                "put a load balancer in front, or split the workload".into(),
             ),
             Self::FailoverAsWeights => (
                 Reason::FailoverAsWeights,
@@ -315,7 +323,10 @@ impl Notice {
                 format!(
                     "{name} has the weights 1 and 0 instead of failover roles, because Route 53 cannot check its primary"
                 ),
-                "mcdns removes a failed primary itself; to fail over without mcdns, give the primary a Route 53 health check",
+                help!(
+                    "mcdns removes a failed primary itself; to fail over without mcdns, give the primary a Route 53 \
+                     health check"
+                ),
             ),
             Self::ServedOnlyElsewhere(id) => (
                 Reason::OtherHostedZone,
@@ -324,13 +335,13 @@ impl Notice {
                     "{name} cannot fail over, because the objects that can serve select the hosted zone {}",
                     shorten(id)
                 ),
-                "repair or undrain an object of this hosted zone, or remove the annotation aws-hosted-zone-id",
+                "repair or undrain an object of this hosted zone, or remove the annotation aws-hosted-zone-id".into(),
             ),
             Self::OtherHostedZone(id) => (
                 Reason::OtherHostedZone,
                 Severity::Info,
                 format!("{name} is published without the objects that select the hosted zone {}", shorten(id)),
-                "to publish them here too, remove the annotation aws-hosted-zone-id",
+                "to publish them here too, remove the annotation aws-hosted-zone-id".into(),
             ),
         }
     }

@@ -10,10 +10,10 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 use futures::{future::BoxFuture, stream::BoxStream};
 use mcdns_dns::OwnerName;
 use mcdns_model::{check::Severity, collections::CollectBTree as _, traffic::AddedField};
-use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet};
+use mcdns_plan::{Change, CurrentName, CurrentZone, Group, ManagerId, RecordSet, Unpublishable};
 
 use crate::{
-    Budget, Capabilities, Leadership, NameLookups, PublishError, RoutedName, Translation, Unpublishable,
+    Budget, Capabilities, Leadership, NameLookups, PublishError, RoutedName, Translation,
     lease::{LeaseProvider, LeaseStore, ZoneLease},
     limits::ZoneLimits,
     ownership::TxtRegistry,

@@ -9,6 +9,7 @@ use mcdns_model::{
     Timestamp,
     check::{Finding, FindingCode, Reason},
     collections::CollectBTree as _,
+    command, help,
 };
 use mcdns_plan::{Change, HeldChanges, SkipReason, Skipped};
 use serde::Serialize;
@@ -214,7 +215,7 @@ impl ZoneReport {
                 let reason = match &skipped.why {
                     SkipReason::NotOurs(_) => "NotOurs",
                     SkipReason::Policy(_) => "Policy",
-                    SkipReason::Unpublishable(_) => "Unpublishable",
+                    SkipReason::Unpublishable(_) | SkipReason::Occluded(_) => "Unpublishable",
                     SkipReason::Unsettled(_) => "Unsettled",
                     SkipReason::Unreadable(_) => "Unreadable",
                     SkipReason::Quarantined(_) => "Refused",
@@ -251,8 +252,11 @@ impl ZoneReport {
         let (first, others) = self.drifted.split_first()?;
         let more = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
         let message = format!("{} at {}: another writer has changed {first}{more}", self.zone, self.publisher);
-        let help = "mcdns undoes that within about ten minutes, as `mcdns plan` shows; to keep the change, make it in \
-                    the objects that the name comes from";
+        let help = help!(
+            "mcdns undoes that within about ten minutes, as {} shows; to keep the change, make it in the objects that \
+             the name comes from",
+            command!("mcdns plan")
+        );
         Some(Finding::new(Reason::RecordsDrifted, message).help(help))
     }
 

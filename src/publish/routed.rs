@@ -14,9 +14,9 @@ use mcdns_model::{
     steering::{ClusterTarget, Target},
     traffic::AddedField,
 };
-use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, WantedName, type_family};
+use mcdns_plan::{Content, CurrentName, Group, Omission, RecordSet, RoutedSet, Unpublishable, WantedName, type_family};
 
-use crate::{Capabilities, Unpublishable, records::address_rdata};
+use crate::{Capabilities, records::address_rdata};
 
 /// A desired name with its routed sets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -135,7 +135,7 @@ impl RoutedName {
             } else {
                 continue;
             };
-            return Err(Unpublishable(why.to_owned()));
+            return Err(Unpublishable::new(why));
         }
         Ok(Group::new(self.wanted.owner.clone(), sets))
     }
@@ -146,7 +146,7 @@ impl RoutedName {
         for set in &self.routed {
             let family = type_family(set.record_type);
             if !self.wanted.rrsets.iter().any(|rrset| type_family(rrset.record_type) == family) {
-                return Err(Unpublishable("aliases are not supported there".to_owned()));
+                return Err(Unpublishable::new("aliases are not supported there"));
             }
             ignored.extend((!set.routing.set_identifier.is_empty()).then(|| "setIdentifier".to_owned()));
             let properties = set.routing.properties.iter();
@@ -160,7 +160,7 @@ impl RoutedName {
     /// Like [`Capabilities::fit`].
     pub(crate) fn fit(&self, capabilities: &Capabilities) -> Result<Self, Unpublishable> {
         if let Some(set) = self.routed.iter().find(|set| !capabilities.types.contains(&set.record_type)) {
-            return Err(Unpublishable(format!("type {} is not supported there", set.record_type)));
+            return Err(Unpublishable::new(format!("type {} is not supported there", set.record_type)));
         }
         let wanted = capabilities.fit(self.wanted.clone())?.unwrap_or_else(|| self.filtered(|_| false).wanted);
         Ok(Self {
@@ -238,9 +238,9 @@ impl RoutedName {
                     accepted.insert(next);
                     converted = Some(part);
                 }
-                Err(why) => {
+                Err(Unpublishable { why, is_occluded }) => {
                     let types = types.iter().copied().filter(|&one| unit(one) == next).collect();
-                    omissions.push(Omission { types, why: why.0 });
+                    omissions.push(Omission { types, why, is_occluded });
                 }
             }
         }

@@ -39,7 +39,7 @@ fn log(event: &str, is_warning: bool, diagnostic: &Finding, problem: Option<&Pro
                 severity = %diagnostic.severity,
                 subject = diagnostic.object,
                 namespace = problem.and_then(Problem::namespace),
-                help = diagnostic.help,
+                help = diagnostic.help.as_deref(),
                 "{event}"
             )
         };

@@ -24,8 +24,9 @@ use std::{ops::Deref, sync::Arc};
 pub use mcdns_model::check::Topic;
 use mcdns_model::{
     ClusterName, ResourceKind, Timestamp,
-    check::{Finding, FindingCode, Reason, Severity, checklist::ScopeVerdicts},
+    check::{Cause, Finding, FindingCode, Help, Reason, Severity, checklist::ScopeVerdicts},
     collections::{SortedMap, SortedSet},
+    command, help,
 };
 
 pub use self::{
@@ -60,7 +61,7 @@ pub type Identity = (Topic, Reason, [Option<String>; 4]);
 pub struct ProblemList {
     problems: Vec<Problem>,
     /// The summary text of each check, such as `2 of 3 ready`.
-    summaries: SortedMap<Topic, String>,
+    summaries: SortedMap<Topic, Help>,
     /// The checks that could not run, or only in part.
     skipped: SortedSet<Topic>,
     /// The region of each cluster that has one.
@@ -126,14 +127,18 @@ impl Problem {
     }
 
     /// What to do about it.
-    pub fn remedy(&self) -> &str {
-        self.help.as_deref().unwrap_or("run `mcdns findings`")
+    pub fn remedy(&self) -> Help {
+        self.help.clone().unwrap_or_else(|| help!("run {}", command!("mcdns findings")))
     }
 
     /// What stays the same while the text or the severity of the problem changes.
     pub fn identity(&self) -> Identity {
         let file = self.place.as_ref().map(|place| place.file.to_string());
-        let subject = self.object.clone().or_else(|| file.is_none().then(|| self.message.clone()));
+        let reporter = || match &self.cause {
+            Some(Cause::Cluster(name) | Cause::Site(name)) => name.to_string(),
+            None => self.source.0.to_owned(),
+        };
+        let subject = self.object.clone().or_else(|| file.is_none().then(reporter));
         let name = self.dns_name.as_deref().map(str::to_owned);
         (self.check.clone(), self.reason, [file, subject, self.field.clone(), name])
     }

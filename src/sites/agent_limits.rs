@@ -6,15 +6,20 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
-    check::{Finding, Reason, Severity},
+    check::{Finding, Help, Reason, Severity},
+    command, help,
     report::ListState,
     site::{Link, SiteRole},
 };
 
 use crate::Peer;
 
-pub(crate) const REMEDY: &str =
-    "to change that, repeat `mcdns link CONTEXT... --agent CONTEXT` with --clusters or --namespaces";
+pub(crate) fn remedy() -> Help {
+    help!(
+        "to change that, repeat {} with --clusters or --namespaces",
+        command!("mcdns link CONTEXT... --agent CONTEXT")
+    )
+}
 
 impl Peer {
     /// The names in an agent's Site that match nothing in its report, such as `namespace shpo`.
@@ -52,5 +57,5 @@ pub(crate) fn finding(site: &str, peer: &Peer) -> Option<Finding> {
     }
     let message = format!("{}; the agent reports nothing in {unmatched}", describe(site, &peer.link));
     let finding = Finding::new(Reason::OutsideSite, message).about(format!("Site {site}"));
-    Some(finding.with_severity(Severity::Warning).help(REMEDY))
+    Some(finding.with_severity(Severity::Warning).help(remedy()))
 }

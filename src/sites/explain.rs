@@ -65,7 +65,7 @@ impl Sites {
         agents
             .iter()
             .take(MAX_AGENTS)
-            .map(|(.., text)| format!("{text}; {}", agent_limits::REMEDY))
+            .map(|(.., text)| format!("{text}; {}", agent_limits::remedy().as_str()))
             .chain(more)
             .collect()
     }

@@ -4,8 +4,9 @@
 //! configuration, and renews a Lease there as its *heartbeat*.
 
 use mcdns_model::{
-    check::{Cause, Finding, Reason, Severity},
+    check::{Cause, Finding, Help, Reason, Severity},
     collections::SortedSet,
+    command, help,
     site::Contact,
 };
 
@@ -43,7 +44,7 @@ pub(crate) fn about_withheld(roster: &Roster) -> Vec<Finding> {
 /// Returns the findings about each site's link, report, heartbeat and settings.
 pub(crate) fn about_links(roster: &Roster) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut add = |site: &str, reason: Reason, severity, text: &str, help: &str| {
+    let mut add = |site: &str, reason: Reason, severity, text: &str, help: Help| {
         let finding = Finding::new(reason, format!("site {site} {text}")).about(format!("Site {site}"));
         let is_outage = matches!(reason, Reason::SiteSilent | Reason::SiteTokenRejected | Reason::SiteReportMissing);
         let cause = is_outage.then(|| Cause::Site(site.into()));
@@ -57,38 +58,56 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Finding> {
             Reason::SiteNotLinked,
             Severity::Warning,
             "has site.join and is not linked",
-            "run `mcdns link CONTEXT...`",
+            help!("run {}", command!("mcdns link CONTEXT...")),
         );
     }
     if roster.is_server() && !roster.is_coordinator() && !roster.servers().any(|(name, _)| Some(name) == coordinator) {
         let text = "is linked to no coordinator";
-        add(own, Reason::CoordinatorMissing, Severity::Error, text, "run `mcdns coordinator SITE`");
+        add(
+            own,
+            Reason::CoordinatorMissing,
+            Severity::Error,
+            text,
+            help!("run {}", command!("mcdns coordinator SITE")),
+        );
     }
     for site in roster.missing_links().map(|(site, _)| site).collect::<SortedSet<_>>() {
         let text = "is linked at another server but not here, so queries for unknown names fail";
-        let help = format!("run `mcdns link CONTEXT...` for all sites, or `mcdns unlink {site} --force`");
-        add(site, Reason::SitesOutdated, Severity::Error, text, &help);
+        let help = help!(
+            "run {} for all sites, or {}",
+            command!("mcdns link CONTEXT..."),
+            command!("mcdns unlink {} --force", site)
+        );
+        add(site, Reason::SitesOutdated, Severity::Error, text, help);
     }
     for site in roster.ignored.keys() {
-        let help = format!("run `mcdns unlink {site} --no-copy` with the context of this site");
-        add(site, Reason::SitesOutdated, Severity::Warning, "was unlinked, so its Site here is ignored", &help);
+        let help = help!("run {} with the context of this site", command!("mcdns unlink {} --no-copy", site));
+        add(site, Reason::SitesOutdated, Severity::Warning, "was unlinked, so its Site here is ignored", help);
     }
     for (site, _) in roster.links().filter(|(_, link)| link.is_deleted) {
         let text = "stays linked, although its Site was deleted from this host";
-        let help =
-            format!("apply the Site again, or run `mcdns link CONTEXT...`; to end the link, run `mcdns unlink {site}`");
-        add(site, Reason::SiteDeleted, Severity::Warning, text, &help);
+        let help = help!(
+            "apply the Site again, or run {}; to end the link, run {}",
+            command!("mcdns link CONTEXT..."),
+            command!("mcdns unlink {}", site)
+        );
+        add(site, Reason::SiteDeleted, Severity::Warning, text, help);
     }
-    let check_pods = "check its Pods and their logs; if its tokens have expired, run `mcdns link CONTEXT...`; if it is gone for \
-                      good, run `mcdns unlink SITE`";
+    let check_pods = help!(
+        "check its Pods and their logs; if its tokens have expired, run {}; if it is gone for good, run {}",
+        command!("mcdns link CONTEXT..."),
+        command!("mcdns unlink SITE")
+    );
     for (site, _) in roster.unreported().filter(|(_, peer)| !peer.needs_tokens()) {
         let text = "has no report here, so queries for unknown names fail";
-        add(site, Reason::SiteReportMissing, Severity::Error, text, check_pods);
+        add(site, Reason::SiteReportMissing, Severity::Error, text, check_pods.clone());
     }
     for (site, peer) in roster.peers().iter().filter(|_| roster.is_server()) {
         if let Some(reason) = &peer.refusal {
-            let help =
-                "run the same release at all sites, and run `mcdns link CONTEXT...` again to make their Sites equal";
+            let help = help!(
+                "run the same release at all sites, and run {} again to make their Sites equal",
+                command!("mcdns link CONTEXT...")
+            );
             add(site, Reason::SiteReportRefused, Severity::Error, &format!("sent a refused report: {reason}"), help);
         }
         let problem = match peer.contact {
@@ -99,15 +118,27 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Finding> {
         if peer.needs_tokens() {
             let text =
                 format!("rejects the token of site {own} and sends no reports, so queries for unknown names fail");
-            add(site, Reason::SiteTokenRejected, Severity::Error, &text, "run `mcdns link CONTEXT...` for all sites");
+            add(
+                site,
+                Reason::SiteTokenRejected,
+                Severity::Error,
+                &text,
+                help!("run {} for all sites", command!("mcdns link CONTEXT...")),
+            );
         } else if let Some(problem) = problem {
             let text = format!("{problem}; its clusters count as unreachable, and its last report stays in force");
-            add(site, Reason::SiteSilent, Severity::Warning, &text, check_pods);
+            add(site, Reason::SiteSilent, Severity::Warning, &text, check_pods.clone());
         }
         let topics = roster.differences(peer).collect::<Vec<_>>().join(", ");
         if !topics.is_empty() {
             let text = format!("and site {own} have different settings for: {topics}");
-            add(site, Reason::SiteSettingsDiffer, Severity::Warning, &text, "install all servers with the same values");
+            add(
+                site,
+                Reason::SiteSettingsDiffer,
+                Severity::Warning,
+                &text,
+                "install all servers with the same values".into(),
+            );
         }
     }
     for (site, link) in roster.links() {
@@ -115,7 +146,7 @@ pub(crate) fn about_links(roster: &Roster) -> Vec<Finding> {
         if let Some(limit) = report.and_then(|report| near_limit(link.role, report)) {
             let text = format!("reports at least 80% of the {limit} that servers accept from it");
             let help = "move some of its clusters to another site; above the limit, its largest objects are left out";
-            add(site, Reason::SiteReportLarge, Severity::Warning, &text, help);
+            add(site, Reason::SiteReportLarge, Severity::Warning, &text, help.into());
         }
     }
     findings.extend(roster.peers().iter().filter_map(|(site, peer)| agent_limits::finding(site, peer)));

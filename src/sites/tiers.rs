@@ -11,6 +11,7 @@ use mcdns_model::{
     RecordId,
     check::{Finding, Reason, Severity},
     collections::SortedMap,
+    command, help,
     site::{ActiveTiers, Contact, ServedTiers, SiteName},
 };
 
@@ -87,7 +88,10 @@ fn finding(engine: &Engine, site: &str, theirs: &ServedTiers, is_due: impl Fn(&S
     let more = if records.any(|(_, other, _)| other != record) { "; other workloads differ too" } else { "" };
     let message = format!("site {site} serves {} of {record}, but this site serves {}{more}", show(theirs), show(own));
     let name = inspector.claimed_names(record).first().map_or_else(|| "NAME".to_owned(), ToString::to_string);
-    let help = format!("compare `mcdns explain '{name}'` at both sites; a firewall may block the health checks of one");
+    let help = help!(
+        "compare {} at both sites; a firewall may block the health checks of one",
+        command!("mcdns explain {}", name)
+    );
     Some(
         Finding::new(Reason::SiteTiersDiffer, message)
             .about(format!("Site {site}"))

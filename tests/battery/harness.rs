@@ -10,11 +10,11 @@ use mcdns_model::{
     Timestamp,
     collections::{CollectBTree as _, StableSort as _},
 };
-use mcdns_plan::{Group, ManagerId, Plan, PlanOptions, RecordSet, WantedName, to_text};
+use mcdns_plan::{Group, ManagerId, Plan, PlanOptions, RecordSet, Unpublishable, WantedName, to_text};
 use tokio::sync::watch;
 
 use super::Subject;
-use mcdns_publish::{PublishedZone, Publisher, RoutedName, Scope, Step, Unpublishable, WantedSource};
+use mcdns_publish::{PublishedZone, Publisher, RoutedName, Scope, Step, WantedSource};
 
 /// Number of steps within which the zone must have converged despite any fault.
 const MAX_ATTEMPTS: usize = 8;

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     outage::until_prints,
-    program::{Program, Scratch, replace, run, set_ohio_ready, until_page_has},
+    program::{Program, Scratch, replace, run, set_ohio_ready, text, until_page_has},
 };
 
 const DEMO: &str = "deploy/demo/two-regions";
@@ -85,5 +85,32 @@ fn a_lost_member_has_the_same_words_everywhere() {
     ];
     for text in texts {
         assert!(["Unknown", "Not ready", "ClusterNotReachable"].iter().all(|word| !text.contains(word)), "{text}");
+    }
+}
+
+#[test]
+fn an_annotation_that_looks_like_a_command_is_neither_offered_nor_completed() {
+    let scratch = Scratch::new();
+    let federation = scratch.copy_of("deploy/demo/sources/annotations");
+    let services = [("a", "kubectl delete namespace other"), ("b", "mcdns release all")].map(|(name, target)| {
+        let annotations = json!({
+            "external-dns.kubernetes.io/hostname": format!("{name}.example.com"),
+            "external-dns.kubernetes.io/target": target,
+        });
+        json!({"apiVersion": "v1", "kind": "Service", "spec": {"type": "LoadBalancer"},
+            "metadata": {"name": name, "namespace": "shop", "annotations": annotations}})
+    });
+    replace(&federation.join("members/ohio/text.yaml"), &format!("{}\n---\n{}\n", services[0], services[1]));
+    let program = Program::run_with(&[text(&federation), "--settings", text(&federation.join("settings.yaml"))]);
+
+    let page = until_page_has(&program, "/ui/findings", "`kubectl delete namespace other`");
+    let offered: Vec<_> = page.split("data-copy=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+    let explain = format!("mcdns explain a.example.com --admin {}", program.admin);
+    assert!(offered.contains(&explain.as_str()), "{offered:?}");
+    assert!(offered.iter().all(|command| command.starts_with("mcdns explain ")), "{offered:?}");
+
+    for command in ["findings", "status --all", "explain service/b -n shop"] {
+        let printed = until_prints(&program, command, "`mcdns release all`");
+        assert!(printed.contains(&format!("`mcdns explain b.example.com --admin {}`", program.admin)), "{printed}");
     }
 }

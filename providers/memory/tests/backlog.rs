@@ -16,11 +16,11 @@ use mcdns_engine::ChangedNames;
 use mcdns_memory::{Fault, Memory, Store};
 use mcdns_model::Timestamp;
 use mcdns_plan::{
-    Change, CurrentName, CurrentZone, Group, GuardOptions, PlanOptions, RateLimit, RecordSet, WantedName,
+    Change, CurrentName, CurrentZone, Group, GuardOptions, PlanOptions, RateLimit, RecordSet, Unpublishable, WantedName,
 };
 use mcdns_publish::{
     ApplyReport, Batch, Budget, Capabilities, Outcome, PublishError, PublishedZone, Publisher, ReadName, Reviewed,
-    RoutedName, Scope, Timing, Translation, Unpublishable, WantedSource, ZoneHandle, start,
+    RoutedName, Scope, Timing, Translation, WantedSource, ZoneHandle, start,
 };
 use proptest::{collection::vec, prelude::*};
 use tokio::{

@@ -77,7 +77,7 @@ fn group(
 fn translated(section: &Value, wanted: &WantedName) -> Result<Vec<String>, String> {
     let settings = Settings::read(section).expect("settings");
     let registry = TxtRegistry::new("prod".parse().expect("a manager"));
-    let group = group(&settings, &registry, wanted, LIMITS).map_err(|why| why.0)?;
+    let group = group(&settings, &registry, wanted, LIMITS).map_err(|refusal| refusal.why)?;
     let line = |set: &RecordSet| {
         let identifier = set.identifier.as_ref().map_or(String::new(), |identifier| {
             format!(" [{identifier}] {}", set.properties.get(WEIGHT).map_or("-", String::as_str))

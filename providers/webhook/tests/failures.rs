@@ -159,7 +159,7 @@ async fn names_outside_the_domain_filter_are_not_sent() {
     let name = |line| stored_form(&*publisher, &wish(&apex(), line).expect("a valid record"));
     assert!(name("www.sub 60 A 192.0.2.1").is_ok());
     let why = name("www 60 A 192.0.2.1").expect_err("it is outside");
-    assert!(why.0.contains("it accepts sub.example.com"), "{why}");
+    assert!(why.why.contains("it accepts sub.example.com"), "{why}");
     let why = name("sub 60 A 192.0.2.1");
     assert!(why.is_ok(), "its ownership record is below it: {why:?}");
 }

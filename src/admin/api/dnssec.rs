@@ -6,7 +6,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use mcdns_authority::{DnssecStatus, RolloverError, SignedZone};
 use mcdns_control::delegate::Permission;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::OneLine;
+use mcdns_model::{check::OneLine, command, help};
 
 use super::Segment;
 use crate::{
@@ -83,7 +83,7 @@ fn find(admin: &Admin, apex: &str) -> Result<(Arc<SignedZone>, Permission)> {
     let name = OwnerName::parse(apex).map_err(|error| ApiError::invalid("zone", error))?;
     let zone = admin.authority.signed.get(&name).cloned().ok_or_else(|| {
         let error = ApiError::new(StatusCode::NOT_FOUND, format!("{} is not signed online", OneLine(apex)));
-        error.about("zone").help("`mcdns dnssec status` lists the zones that are")
+        error.about("zone").help(help!("{} lists the zones that are", command!("mcdns dnssec status")))
     })?;
     let permission = Permission::Rollover(zone.secret_name().to_owned());
     Ok((zone, permission))

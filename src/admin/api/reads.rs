@@ -6,13 +6,14 @@ use axum::{Json, extract::State, response::IntoResponse};
 use mcdns_dns::RecordType;
 use mcdns_engine::Simulation;
 use mcdns_model::check::Severity;
-use mcdns_runtime::{Audience, Extent};
+use mcdns_runtime::{Audience, Extent, Problem};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Segment;
 use crate::{
     Admin,
+    command_flags::CallerFlags,
     drain::{self, DrainSummary},
     error::{ApiError, NoParams, Params, Result},
     events,
@@ -129,7 +130,11 @@ pub(super) struct PreviewQuery {
 /// What needs attention, and where traffic goes.
 #[utoipa::path(get, path = "/overview", params(OverviewQuery),
     responses((status = OK, description = "The overview.", body = Overview)))]
-pub(super) async fn overview(State(admin): Shared, Params(query): Params<OverviewQuery>) -> Result<Json<Overview>> {
+pub(super) async fn overview(
+    State(admin): Shared,
+    CallerFlags(flags): CallerFlags,
+    Params(query): Params<OverviewQuery>,
+) -> Result<Json<Overview>> {
     let audience = match (query.scope.as_deref(), query.namespace) {
         (_, Some(namespace)) if namespace.is_empty() => return Err(ApiError::invalid("namespace", "is empty")),
         (None, None) => Audience::All,
@@ -138,7 +143,8 @@ pub(super) async fn overview(State(admin): Shared, Params(query): Params<Overvie
         _ => return Err(ApiError::invalid("scope", "must be `namespaces`, or `installation` without a namespace")),
     };
     let extent = if query.all { Extent::All } else { Extent::Brief };
-    overview::overview(&admin, query.view.as_deref(), &audience, extent).await.map(Json)
+    let overview = overview::overview(&admin, query.view.as_deref(), &audience, extent).await?;
+    Ok(Json(overview.with_flags(&flags)))
 }
 
 /// All clusters.
@@ -197,7 +203,11 @@ pub(super) struct ObjectQuery {
 
 /// Where a Service, an Ingress or a route exists, whether it is selected, and its names.
 #[utoipa::path(get, path = "/object", params(ObjectQuery), responses((status = OK, description = "As `mcdns explain KIND/NAME -o json` prints it.", body = ExplainedObject)))]
-pub(super) async fn object(State(admin): Shared, Params(query): Params<ObjectQuery>) -> Result<Json<ExplainedObject>> {
+pub(super) async fn object(
+    State(admin): Shared,
+    CallerFlags(flags): CallerFlags,
+    Params(query): Params<ObjectQuery>,
+) -> Result<Json<ExplainedObject>> {
     let ObjectQuery { kind, namespace, name } = query;
     let workload = if let Some(kind) = kind {
         objects::parse_workload(&kind, &namespace, &name)?
@@ -205,7 +215,11 @@ pub(super) async fn object(State(admin): Shared, Params(query): Params<ObjectQue
         let selector = Selector { kind: None, namespace: Some(namespace), name };
         admin.view(move |state| selector.object(state.engine())).await??
     };
-    objects::explain(&admin, workload).await.map(Json)
+    let mut explained = objects::explain(&admin, workload).await?;
+    for finding in &mut explained.findings {
+        *finding = finding.with_flags(&flags);
+    }
+    Ok(Json(explained))
 }
 
 /// Changes of names.
@@ -274,16 +288,18 @@ pub(super) async fn plan(State(admin): Shared, Params(query): Params<PreviewQuer
     responses((status = OK, description = "Errors first.", body = Page<ReportedFinding>)))]
 pub(super) async fn findings(
     State(admin): Shared,
+    CallerFlags(flags): CallerFlags,
     Params(query): Params<FindingsQuery>,
 ) -> Result<Json<Page<ReportedFinding>>> {
+    let report = |problem: &Problem| ReportedFinding::with_flags(problem, &flags);
     if query.exact {
         let all = findings::sorted(admin.problems(true).await?);
         let matching = findings::matching(&all, query.severity, query.namespace.as_deref());
-        return Ok(Json(Page::of(matching, query.offset, query.limit, ReportedFinding::from)));
+        return Ok(Json(Page::of(matching, query.offset, query.limit, report)));
     }
     let index = admin.index_with_findings().await?;
     let matching = index.findings(query.severity, query.namespace.as_deref());
-    Ok(Json(Page::of(matching, query.offset, query.limit, ReportedFinding::from)))
+    Ok(Json(Page::of(matching, query.offset, query.limit, report)))
 }
 
 /// Which names a failure or an action would move. Nothing is changed or probed.

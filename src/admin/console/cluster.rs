@@ -12,8 +12,8 @@ use mcdns_model::{
 use mcdns_runtime::{Problem, now, plural};
 
 use super::{
-    Query, View, history, impact, link,
-    widgets::{self, Tone, card, percent, prose},
+    Query, View, commands, history, impact, link,
+    widgets::{self, Tone, card, percent},
 };
 use crate::{
     Admin,
@@ -89,7 +89,10 @@ fn details(admin: &Admin, cluster: &ClusterSummary) -> Markup {
             @if let Some(check) = &cluster.check { dt { "Check" } dd { (check_details(check)) } }
             @for problem in problems.iter().filter(is_error_of_cluster).take(ERRORS) {
                 dt { @if problem.severity == Severity::Error { "Error" } @else { "Warning" } }
-                dd { (prose(&problem.message)) @if let Some(help) = &problem.help { (widgets::remedy(problem.severity, help)) } }
+                dd {
+                    (problem.message)
+                    @if let Some(help) = &problem.help { (commands::remedy(problem.severity, help, &admin.console_flags())) }
+                }
             }
             dt { "Region" } dd { (cluster.region.as_deref().unwrap_or("None")) }
             dt { "Availability zones" }
@@ -171,7 +174,7 @@ fn drain_progress(drains: &[DrainSummary]) -> Markup {
                 td { (drain) }
                 td { (if drain.is_stuck() { Tone::Warn } else { Tone::Paused }.badge(&drain.phase)) }
                 td { div.meter { (widgets::bar(drain.percent.into())) (drain.percent) "%" } }
-                td { (prose(&drain.message)) }
+                td { (drain.message) }
             }
         }
     };

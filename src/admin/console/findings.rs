@@ -5,15 +5,15 @@ use std::sync::Arc;
 use maud::{Markup, html};
 use mcdns_model::{
     ObjectRef,
-    check::Severity,
+    check::{CommandFlags, Severity},
     collections::{SortedMap, StableSort as _},
 };
 use mcdns_runtime::Problem;
 use serde::Deserialize;
 
 use super::{
-    Query, View, link,
-    widgets::{self, Tone, card, prose},
+    Query, View, commands, link,
+    widgets::{self, Tone, card},
 };
 use crate::{Admin, Page, attention, error::Result, paging::Limit, release};
 
@@ -39,13 +39,14 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
     let offset = query.offset()?;
     let index = admin.index_with_findings().await?;
     let findings = index.findings(severity, None).filter(|finding| !finding.is_repeat());
+    let flags = admin.console_flags();
     let list = if let Some(reason) = &reason {
         let page = Page::of(findings.filter(|one| one.reason.as_str() == reason), offset, Limit(PAGE), |one| one);
         card(
             &format!("Findings with the reason {reason}"),
             &html! {
                 @if page.total == 0 { (nothing_to_fix()) }
-                ul.findings { @for finding in &page.items { (item(finding)) } }
+                ul.findings { @for finding in &page.items { (item(finding, &flags)) } }
                 (widgets::pager(&page, offset, PAGE, "/ui/findings", &query))
             },
         )
@@ -55,7 +56,7 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
             "Findings",
             &html! {
                 @if groups.is_empty() { (nothing_to_fix()) }
-                ul.findings { @for group in &groups { (examples(group)) } }
+                ul.findings { @for group in &groups { (examples(group, &flags)) } }
             },
         )
     };
@@ -77,7 +78,7 @@ pub(super) async fn findings(admin: Arc<Admin>, query: Query) -> Result<View> {
                     li {
                         (Tone::Bad.badge("Held"))
                         div {
-                            p { (prose(&hold.message)) }
+                            p { (hold.message) }
                             p.fix {
                                 b { "Fix: " } "restore what was deleted or, if the deletion is intended, "
                                 a href=(link("/ui/hold", &[("checksum", &hold.checksum)])) { "review and release it" } "."
@@ -112,9 +113,9 @@ fn group<'a>(findings: impl Iterator<Item = &'a Problem>) -> Vec<Group> {
 }
 
 /// Renders the first findings of a group, and links to all of them.
-fn examples(group: &Group) -> Markup {
+fn examples(group: &Group, flags: &CommandFlags) -> Markup {
     html! {
-        @for finding in &group.shown { (item(finding)) }
+        @for finding in &group.shown { (item(finding, flags)) }
         @if let Some(first) = group.shown.first() && group.total > EXAMPLES {
             @let all = link("/ui/findings", &[("severity", &first.severity.to_string()), ("reason", first.reason.as_str())]);
             li.more { a href=(all) { (group.total - EXAMPLES) " more with the same reason" } }
@@ -122,7 +123,7 @@ fn examples(group: &Group) -> Markup {
     }
 }
 
-fn item(finding: &Problem) -> Markup {
+fn item(finding: &Problem, flags: &CommandFlags) -> Markup {
     html! {
         li {
             (widgets::severity(finding.severity))
@@ -130,10 +131,10 @@ fn item(finding: &Problem) -> Markup {
                 p {
                     @if let Some(object) = finding.shown_object() { b { (object_link(finding, &object)) } ": " }
                     @if let Some(field) = &finding.field { b { (field) } ": " }
-                    (prose(&finding.message))
+                    (finding.message)
                 }
-                @if let Some(help) = &finding.help { (widgets::remedy(finding.severity, help)) }
-                @else { p.fix { (prose(finding.code.explanation())) } }
+                @if let Some(help) = &finding.help { (commands::remedy(finding.severity, help, flags)) }
+                @else { p.fix { (finding.code.explanation()) } }
                 p.note {
                     code { (finding.code.as_str()) }
                     @if finding.reason != finding.code.into() { " / " code { (finding.reason.as_str()) } }

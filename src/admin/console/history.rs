@@ -10,7 +10,7 @@ use mcdns_runtime::plural;
 
 use super::{
     Query, View, link,
-    widgets::{self, Tone, card, prose},
+    widgets::{self, Tone, card},
 };
 use crate::{
     Admin, Page,
@@ -113,10 +113,10 @@ fn table(items: &[TimelineItem], query: &Query) -> Markup {
                 }
                 td { (tone(item.kind).badge(item.kind.label())) }
                 td {
-                    a.cause href=(link(PATH, &[&filters[..], &[("entry", &id)]].concat())) { (prose(&item.summary)) }
+                    a.cause href=(link(PATH, &[&filters[..], &[("entry", &id)]].concat())) { (item.summary) }
                     @if let Some(actor) = &item.actor { ", by " (actor) }
                     @if let Some(outage) = item.outage() { p.note { "Outage: " (outage) } }
-                    @if let Some(cause) = &item.cause { p.note { "Cause: " (prose(cause)) } }
+                    @if let Some(cause) = &item.cause { p.note { "Cause: " (cause) } }
                 }
             }
         }

@@ -10,7 +10,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
     Query, View, publishers,
-    widgets::{self, Tone, abridged, card, prose},
+    widgets::{self, Tone, abridged, card},
 };
 use crate::{
     Admin, Page,
@@ -32,7 +32,7 @@ pub(super) async fn hold(admin: Arc<Admin>, query: Query) -> Result<View> {
     let hold = release::list(&admin).await?.into_iter().find(|hold| hold.checksum == checksum);
     let live = if let Some(hold) = hold {
         html! {
-            p.banner.bad { (Tone::Bad.icon()) span { (prose(&hold.message)) } }
+            p.banner.bad { (Tone::Bad.icon()) span { (hold.message) } }
             (effect(&admin, &hold, offset, &query).await?)
         }
     } else {

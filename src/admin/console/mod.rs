@@ -18,7 +18,7 @@ mod publishers;
 mod what_if;
 mod widgets;
 
-use std::{net::SocketAddr, sync::Arc};
+use std::sync::Arc;
 
 use axum::{
     Router,
@@ -28,7 +28,7 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use maud::{Markup, PreEscaped, html};
-use mcdns_model::check::OneLine;
+use mcdns_model::check::{CommandFlags, OneLine};
 use serde::de::DeserializeOwned;
 
 pub(crate) use self::widgets::abridged;
@@ -82,12 +82,11 @@ pub(crate) fn is_asset(path: &str) -> bool {
 
 /// Renders an error page without any data about the federation, because the caller may not be allowed to read it.
 pub(crate) fn refusal(error: &ApiError) -> Response {
-    error.respond(finish(&layout::document(&error_view(error), None, &html! {}), None))
+    error.respond(finish(&layout::document(&error_view(error, &CommandFlags::default()), None, &html! {})))
 }
 
-/// Completes the commands of a page, and escapes the characters that could hide or reorder its text.
-fn finish(page: &Markup, admin: Option<SocketAddr>) -> Markup {
-    let page = commands::complete(page, admin);
+/// Escapes the characters that could hide or reorder the text of a page.
+fn finish(page: &Markup) -> Markup {
     let lines: Vec<String> = page.0.split('\n').map(|line| OneLine(line).to_string()).collect();
     PreEscaped(lines.join("\n"))
 }
@@ -150,14 +149,14 @@ where
             @if !admin.runtime.status().stale.is_empty() { (layout::stale_banner()) }
             (outages)
         };
-        let address = if admin.host.is_none() { admin.address } else { None };
-        let document = |view: &View| finish(&layout::document(view, Some(section), &banners), address);
+        let flags = admin.console_flags();
+        let document = |view: &View| finish(&layout::document(view, Some(section), &banners));
         match view {
             Ok(view) => document(&view).into_response(),
             Err(error) => {
                 let view = match without_invalid_parameters(&admin, query, &error, render).await {
-                    Some(view) => view.instead_of_content(widgets::error(&error)),
-                    None => error_view(&error),
+                    Some(view) => view.instead_of_content(widgets::error(&error, &flags)),
+                    None => error_view(&error, &flags),
                 };
                 error.respond(document(&view))
             }
@@ -187,11 +186,11 @@ where
     None
 }
 
-fn error_view(error: &ApiError) -> View {
+fn error_view(error: &ApiError, flags: &CommandFlags) -> View {
     let is_locked = error.status == StatusCode::UNAUTHORIZED;
     let title = if is_locked { "Sign in" } else { error.status.canonical_reason().unwrap_or("Error") };
     let content = html! {
-        (widgets::error(error))
+        (widgets::error(error, flags))
         @if error.status.is_server_error() { p #retry .note { "This page reloads when the server recovers." } }
         @if is_locked { p #locked { button.primary type="button" data-sign-in { "Enter a token" } } }
     };

@@ -123,7 +123,7 @@ fn publications(publications: &[Publication], view: Option<&str>) -> Markup {
             tr {
                 td { a href="/ui/publishers" { (one.publisher) } }
                 td { (publishers::badge(&one.state)) }
-                td { (widgets::prose(&one.message)) }
+                td { (one.message) }
             }
         }
     };
@@ -136,10 +136,10 @@ fn verdict(explanation: &Explanation) -> Markup {
             p.verdict { (explanation.verdict) }
             @if let Some(record) = &explanation.record {
                 p.faint { "It has " (record.holds) "." @if let Some(origin) = &record.origin { " Defined in " (origin) "." } }
-                details #conditions { summary { "Conditions" } ul { @for line in &record.conditions { li { (widgets::prose(line)) } } } }
+                details #conditions { summary { "Conditions" } ul { @for line in &record.conditions { li { (line) } } } }
             }
             @for loser in &explanation.losers { p.hint { (Tone::Warn.icon()) (loser) " also claims this name" } }
-            @for hint in &explanation.hints { p.hint { (Tone::Neutral.icon()) span { (widgets::prose(hint)) } } }
+            @for hint in &explanation.hints { p.hint { (Tone::Neutral.icon()) span { (hint) } } }
         }
     }
 }
@@ -299,7 +299,7 @@ fn clusters(clusters: &[ClusterExplanation], shares: &[PoolSplit]) -> Markup {
                     td { (widgets::pool_link(&one.cluster)) }
                     td { @if one.is_last_resort { (Tone::Bad.badge("Last resort")) } @else if one.used { (Tone::Good.badge("Used")) } @else { span.faint { "Not used" } } }
                     td.name { (abridged(&one.targets, SHOWN, " ")) }
-                    td { (widgets::prose(&one.reason)) }
+                    td { (one.reason) }
                 }
             }
         };

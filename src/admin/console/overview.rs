@@ -3,12 +3,16 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
-use mcdns_model::{check::checklist::Verdict, collections::SortedMap};
+use mcdns_model::{
+    check::{CommandFlags, checklist::Verdict},
+    collections::SortedMap,
+    command, help,
+};
 use mcdns_runtime::{Audience, Extent, plural};
 
 use super::{
-    Query, View, charts, history, impact, link,
-    widgets::{self, Tone, percent, prose},
+    Query, View, charts, commands, history, impact, link,
+    widgets::{self, Tone, percent},
 };
 use crate::{
     Admin,
@@ -42,7 +46,7 @@ pub(super) async fn overview(admin: Arc<Admin>, query: Query) -> Result<View> {
         }
         (widgets::view_tabs(overview.views.iter().map(|one| &one.name), overview.view.as_deref(), "/", &query))
         // The first screen has what is down, its fix and, if there is room beside them, where traffic goes.
-        div.situation { (problems(&overview)) (traffic(&admin, &overview)) }
+        div.situation { (problems(&overview, &admin.console_flags())) (traffic(&admin, &overview)) }
         @if admin.has_federation { (impact::counts(overview.workloads)) }
         div.columns {
             (charts::last_hour(&admin, overview.view.as_deref(), &last_hour.items))
@@ -61,7 +65,8 @@ fn traffic(admin: &Admin, overview: &Overview) -> Markup {
             @if !admin.has_federation {
                 (widgets::empty("No clusters", "This server serves only master files. The Names page lists their records."))
             } @else if overview.clusters.is_empty() && overview.external_targets.is_empty() {
-                (widgets::empty("No clusters yet", "Add one with `mcdns join NAME`."))
+                @let help = help!("Add one with {}.", command!("mcdns join NAME"));
+                (widgets::empty("No clusters yet", commands::advice(&help, &admin.console_flags())))
             } @else {
                 (picture(overview))
                 p.note { "Estimated from the DNS answers, as if each global name and host name got equal traffic." }
@@ -71,7 +76,7 @@ fn traffic(admin: &Admin, overview: &Overview) -> Markup {
 }
 
 /// Renders the verdicts (ok, warning or error) for the installation and the namespaces, and the list of problems.
-fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup {
+fn problems(Overview { verdict, verdicts, attention, .. }: &Overview, flags: &CommandFlags) -> Markup {
     let badge =
         |scope: &str, verdict: Verdict| Tone::of_verdict(verdict).badge(&format!("{scope}: {}", verdict.as_str()));
     html! {
@@ -82,13 +87,13 @@ fn problems(Overview { verdict, verdicts, attention, .. }: &Overview) -> Markup 
                 (badge("Namespaces", verdicts.namespaces))
             }
             @if *verdict == Verdict::Ok { p.calm { (Tone::Good.icon()) "Nothing needs attention." } }
-            ul.findings { @for item in attention { (problem(item)) } }
+            ul.findings { @for item in attention { (problem(item, flags)) } }
         }
     }
 }
 
 /// Renders one root cause with its owner, its start time and its fix. Its consequences are collapsed.
-fn problem(item: &Attention) -> Markup {
+fn problem(item: &Attention, flags: &CommandFlags) -> Markup {
     // The script keeps a section open across updates by this ID.
     let id = format!("consequences-{:08x}", crc32fast::hash(item.link.as_bytes()));
     html! {
@@ -104,14 +109,14 @@ fn problem(item: &Attention) -> Markup {
                     }
                     @if let Some(since) = item.since { " · since " (widgets::time(since)) }
                 }
-                a.cause href=(item.link) { (prose(&item.message)) }
-                @if let Some(help) = &item.help { (widgets::remedy(item.severity, help)) }
+                a.cause href=(item.link) { (item.message) }
+                @if let Some(help) = &item.help { (commands::remedy(item.severity, help, flags)) }
                 @if !item.consequences.is_empty() {
                     details id=(id) {
                         summary { (plural(item.consequence_count, "consequence")) }
                         ul.consequences {
                             @for (line, link) in item.consequences.iter().zip(&item.consequence_links) {
-                                li { a.cause href=(link) { (prose(line)) } }
+                                li { a.cause href=(link) { (line) } }
                             }
                         }
                     }

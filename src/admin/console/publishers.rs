@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use maud::{Markup, html};
-use mcdns_model::check::Severity;
-use mcdns_plan::{Plan, to_text};
+use mcdns_model::{check::Severity, command, help};
+use mcdns_plan::{Plan, to_lines};
 use mcdns_publish::ZoneReport;
 
 use super::{
-    Query, View, link,
+    Query, View, commands, link,
     widgets::{self, Tone},
 };
 use crate::{Admin, error::Result, publishers};
@@ -22,12 +22,12 @@ pub(super) async fn publishers(admin: Arc<Admin>, _: Query) -> Result<View> {
     let live = html! {
         @if !reports.is_empty() {
             section.card { (widgets::table(&["Publisher", "State", "Zone", "Names", "Pending", "Held", "Detail"], &rows)) }
-            (pending_changes(&reports))
+            (pending_changes(&admin, &reports))
         } @else if admin.runtime.has_publishers() {
             (not_started())
         } @else {
             section.card {
-                (widgets::empty("No publishers", "To copy names to Route 53, etcd or a webhook, set `publish.to` in the settings."))
+                (widgets::empty("No publishers", html! { "To copy names to Route 53, etcd or a webhook, set " code { "publish.to" } " in the settings." }))
             }
         }
     };
@@ -49,10 +49,10 @@ fn row(admin: &Admin, report: &ZoneReport) -> Markup {
                 td { @if summary.leading { a href=(page) { (count) } } @else { "–" } }
             }
             td {
-                (widgets::prose(&summary.message))
-                @if let Some(fix) = &fix { (widgets::remedy(Severity::Error, fix)) }
+                (summary.message)
+                @if let Some(fix) = &fix { (commands::remedy(Severity::Error, fix, &admin.console_flags())) }
                 @for zone in &summary.delegations { p.hint { "Delegation of " (widgets::name_link(zone, view)) } }
-                @for (name, why) in &summary.problems { p.hint { (widgets::name_link(name, view)) ": " (widgets::prose(why)) } }
+                @for (name, why) in &summary.problems { p.hint { (widgets::name_link(name, view)) ": " (why) } }
             }
         }
     }
@@ -60,20 +60,20 @@ fn row(admin: &Admin, report: &ZoneReport) -> Markup {
 
 /// Shows what the reports know of the plans. A whole plan lists every zone at its provider, which is too expensive to
 /// repeat with each update of the page.
-fn pending_changes(reports: &[ZoneReport]) -> Markup {
+fn pending_changes(admin: &Admin, reports: &[ZoneReport]) -> Markup {
     let held: Vec<Plan> = reports.iter().flat_map(held_plans).collect();
     html! {
         section.card #plan {
             h2 { "Pending changes" }
             @if reports.iter().all(|report| report.in_sync) { p.calm { (Tone::Good.icon()) "Nothing to change." } }
-            @if !held.is_empty() { p { "These changes are held:" } (diff(&held)) }
+            @if !held.is_empty() { p { "These changes are held:" } (diff(admin, &held)) }
             p.note { a href="/ui/plan" { "Read the whole plan from the providers" } }
         }
     }
 }
 
 fn not_started() -> Markup {
-    html! { p.banner.bad { (Tone::Bad.icon()) span { (widgets::prose(crate::plan::NOT_STARTED)) } } }
+    html! { p.banner.bad { (Tone::Bad.icon()) span { (crate::plan::NOT_STARTED) } } }
 }
 
 pub(super) async fn plan(admin: Arc<Admin>, _: Query) -> Result<View> {
@@ -89,7 +89,7 @@ pub(super) async fn plan(admin: Arc<Admin>, _: Query) -> Result<View> {
             @for (publisher, zone, error) in &failed {
                 p.banner.bad { (Tone::Bad.icon()) (publisher) " cannot read " (zone) ": " (error) }
             }
-            @if !pending.is_empty() { (diff(&pending)) }
+            @if !pending.is_empty() { (diff(&admin, &pending)) }
             @else if admin.runtime.has_publishers() && admin.runtime.publishing().is_none() { (not_started()) }
             @else if failed.is_empty() { p.calm { (Tone::Good.icon()) "Nothing to change." } }
             p.note {
@@ -117,7 +117,7 @@ pub(super) fn badge(state: &str) -> Markup {
 /// The changes that a publisher holds under this checksum.
 pub(super) fn held_diff(admin: &Admin, checksum: &str) -> Option<Markup> {
     let plan = publishers::reports(admin).iter().flat_map(held_plans).find(|plan| plan.checksum == checksum)?;
-    Some(diff(&[plan]))
+    Some(diff(admin, &[plan]))
 }
 
 /// Returns the changes of each hold as a plan.
@@ -132,15 +132,18 @@ fn held_plans(report: &ZoneReport) -> impl Iterator<Item = Plan> {
     })
 }
 
-fn diff(plans: &[Plan]) -> Markup {
-    let text = to_text(plans);
-    let omitted = text.lines().count().saturating_sub(MAX_LINES);
+fn diff(admin: &Admin, plans: &[Plan]) -> Markup {
+    let lines = to_lines(plans);
+    let omitted = lines.len().saturating_sub(MAX_LINES);
     html! {
         pre.diff {
-            @for line in text.lines().take(MAX_LINES) {
-                span.added[line.trim_start().starts_with("+ ")].removed[line.trim_start().starts_with("- ")] { (line) }
+            @for line in lines.iter().take(MAX_LINES) {
+                span.added[line.is_added].removed[line.is_removed] { (line.text) }
             }
         }
-        @if omitted > 0 { p.note { (omitted) " more lines; " code { "mcdns plan" } " prints all." } }
+        @if omitted > 0 {
+            @let help = help!("{omitted} more lines; {} prints all.", command!("mcdns plan"));
+            p.note { (commands::advice(&help, &admin.console_flags())) }
+        }
     }
 }

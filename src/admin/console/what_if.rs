@@ -5,11 +5,15 @@ use std::{collections::BTreeSet, sync::Arc};
 use maud::{Markup, html};
 use mcdns_config::parse;
 use mcdns_engine::{SimulatedOutcome, Simulation, Survival};
-use mcdns_model::{ClusterName, check::OneLine, collections::CollectBTree as _};
+use mcdns_model::{
+    ClusterName,
+    check::{CommandFlags, OneLine},
+    collections::CollectBTree as _,
+};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
-    Query, View, link,
+    Query, View, commands, link,
     widgets::{self, Tone, abridged, card},
 };
 use crate::{
@@ -48,7 +52,7 @@ const OUTCOMES: [(SimulatedOutcome, Tone, &str); 3] = [
 pub(super) async fn what_if(admin: Arc<Admin>, query: Query) -> Result<View> {
     admin.require_federation("federation to simulate")?;
     let form = scenario_form(&Pools::read(&admin, None).await?, &query);
-    let result = preview(&admin, &query).await.unwrap_or_else(|error| widgets::error(&error));
+    let result = preview(&admin, &query).await.unwrap_or_else(|error| widgets::error(&error, &admin.console_flags()));
     Ok(View::new("What if", html! {}).fixed(html! { (form) (result) }))
 }
 
@@ -124,7 +128,7 @@ async fn preview(admin: &Admin, query: &Query) -> Result<Markup> {
         }
         @if request.action == Action::Fail { p.summary #model { (FAILURE_MODEL) } }
         @if request.action == Action::Drain { (blocked_warning(&simulation)) }
-        (summary(&simulation, query))
+        (summary(&simulation, query, &admin.console_flags()))
         (confirmation(admin, &request, &drains))
         (affected_names(&simulation, offset, query))
     })
@@ -156,7 +160,7 @@ fn blocked_warning(simulation: &Simulation) -> Markup {
 }
 
 /// The number of names with each outcome, the warnings and the estimates.
-fn summary(simulation: &Simulation, query: &Query) -> Markup {
+fn summary(simulation: &Simulation, query: &Query, flags: &CommandFlags) -> Markup {
     let first_of = |wanted: SimulatedOutcome| {
         let worse = OUTCOMES.iter().map(|(outcome, ..)| *outcome).take_while(|outcome| *outcome != wanted);
         let offset: usize =
@@ -188,7 +192,7 @@ fn summary(simulation: &Simulation, query: &Query) -> Markup {
             p.banner.warn { (Tone::Warn.icon()) "Warning: " (warning) "." }
         }
         @for warning in simulation.unchecked_warnings() {
-            p.banner.warn { (Tone::Warn.icon()) span { "Warning: " (warning.message) "; " (widgets::prose(&warning.help)) "." } }
+            p.banner.warn { (Tone::Warn.icon()) span { "Warning: " (warning.message) "; " (commands::advice(&warning.help, flags)) "." } }
         }
         @if !simulation.member_checks.working.is_empty() {
             (card("Member checks", &html! {
@@ -213,7 +217,7 @@ fn summary(simulation: &Simulation, query: &Query) -> Markup {
                 ul.attention {
                     @for (text, help) in simulation.estimates.iter().flat_map(estimate::sentences) {
                         li {
-                            @if let Some(help) = help { (Tone::Warn.badge("Warning")) span { (text) "; " (widgets::prose(help)) } }
+                            @if let Some(help) = help { (Tone::Warn.badge("Warning")) span { (text) "; " (commands::advice(&help, flags)) } }
                             @else { (Tone::Neutral.badge("Estimate")) span { (text) } }
                         }
                     }

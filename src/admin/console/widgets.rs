@@ -1,15 +1,15 @@
 //! The HTML components that console pages share. A state is never shown by colour alone: it also has an icon and a
 //! label.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, Render, html};
 use mcdns_engine::{NameState, WorkloadState};
 use mcdns_model::{
     Timestamp,
-    check::{Severity, checklist::Verdict},
+    check::{CommandFlags, Severity, checklist::Verdict},
     units::clock_time,
 };
 
-use super::{Query, link};
+use super::{Query, commands, link};
 use crate::{
     ApiError, Page,
     impact::{name_label, state_label},
@@ -115,20 +115,6 @@ pub(super) fn severity(severity: Severity) -> Markup {
         Severity::Warning => Tone::Warn.badge("Warning"),
         Severity::Info => Tone::Neutral.badge("Note"),
     }
-}
-
-/// Renders a message, with the text between each pair of backticks as code.
-pub(super) fn prose(text: &str) -> Markup {
-    let parts: Vec<&str> = text.split('`').collect();
-    html! {
-        @for (index, part) in parts.iter().enumerate() {
-            @if index % 2 == 0 { (part) } @else if index + 1 < parts.len() { code { (part) } } @else { "`" (part) }
-        }
-    }
-}
-
-pub(super) fn remedy(severity: Severity, help: &str) -> Markup {
-    html! { p.fix { b { @if severity == Severity::Info { "Hint: " } @else { "Fix: " } } (prose(help)) } }
 }
 
 /// `12%`, with decimals for small shares.
@@ -244,16 +230,16 @@ fn label_cells(heads: &[&str], rows: &Markup) -> Markup {
     }
 }
 
-pub(super) fn empty(title: &str, text: &str) -> Markup {
-    html! { div.empty { strong { (title) } p { (prose(text)) } } }
+pub(super) fn empty(title: &str, text: impl Render) -> Markup {
+    html! { div.empty { strong { (title) } p { (text) } } }
 }
 
 /// Renders an error. If a form has the field that it is about, the script moves it there.
-pub(super) fn error(error: &ApiError) -> Markup {
+pub(super) fn error(error: &ApiError, flags: &CommandFlags) -> Markup {
     html! {
         div.banner.bad role="alert" data-parameter=[&error.parameter] {
             (Tone::Bad.icon())
-            div { strong { (prose(&error.error)) } @if let Some(help) = &error.help { p { (prose(help)) } } }
+            div { strong { (error.error) } @if let Some(help) = &error.help { p { (commands::advice(help, flags)) } } }
         }
     }
 }
@@ -285,11 +271,6 @@ pub(super) fn confirmation(method: &str, route: &str, label: &str, fields: &Mark
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_paired_backticks_become_code() {
-        assert_eq!(prose("run `a <b>`, not `c").into_string(), "run <code>a &lt;b&gt;</code>, not `c");
-    }
 
     #[test]
     fn cells_are_labelled_with_their_escaped_headings() {

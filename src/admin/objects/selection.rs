@@ -7,6 +7,7 @@ use mcdns_model::{
     LabelSelector, ResourceKind, WorkloadKind, WorkloadRef,
     check::{nearest, shorten},
     collections::CollectBTree as _,
+    command,
     discovery::{DiscoveryOptions, HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
 };
 use mcdns_sources::MemberObjects;
@@ -97,12 +98,16 @@ impl Selection {
         };
         let kind = workload.kind.as_str().to_ascii_lowercase();
         let name = &workload.name;
-        let command = format!(
-            "kubectl --context {cluster} -n {} label --overwrite {kind} {} {PUBLISH_LABEL}=true",
-            name.namespace, name.name
+        let command = command!(
+            "kubectl --context {} -n {} label --overwrite {} {} {}=true",
+            cluster,
+            name.namespace,
+            kind,
+            name.name,
+            PUBLISH_LABEL
         );
         let source = self.disabled(SourceKind::Labels).map(|why| format!("; also, {why}")).unwrap_or_default();
-        format!("{cause}; run `{command}`{source}")
+        format!("{cause}; run {command}{source}")
     }
 
     fn disabled(&self, source: SourceKind) -> Option<String> {

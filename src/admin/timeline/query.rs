@@ -9,8 +9,9 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use axum::http::StatusCode;
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
-    check::{OneLine, suggestion},
+    check::{Help, OneLine, suggestion},
     collections::{CollectBTree as _, SortedSet},
+    command, help,
     units::{TimeSpan, full_time},
 };
 use mcdns_runtime::{State, now, plural};
@@ -162,13 +163,15 @@ pub(crate) async fn check_filters(admin: &Admin, query: &TimelineQuery) -> Resul
     let filter = Filter::of(admin, query).await?;
     let monitor = admin.monitor();
     let entries = || monitor.timeline.entries.values();
-    let unknown = |parameter: &str, what: String| {
-        Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, format!("this server knows no {what}")).about(parameter))
+    let unknown = |parameter: &str, what: String, help: Help| {
+        let error = ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, format!("this server knows no {what}"));
+        Err(error.about(parameter).help(help))
     };
     if let Some(id) = filter.entry.filter(|id| !monitor.timeline.entries.contains_key(id)) {
         return unknown(
             "entry",
-            format!("entry {id}\n  help: each server numbers its own entries, and drops old ones"),
+            format!("entry {id}"),
+            "each server numbers its own entries, and drops old ones".into(),
         );
     }
     if let Some(name) = filter.cluster
@@ -177,14 +180,18 @@ pub(crate) async fn check_filters(admin: &Admin, query: &TimelineQuery) -> Resul
         && !entries().any(|entry| entry.clusters.contains(name))
     {
         let help = suggestion(name, monitor.health.clusters.keys().map(|name| &**name), "clusters");
-        return unknown("cluster", format!("cluster {}\n  help: {help}", OneLine(name)));
+        return unknown("cluster", format!("cluster {}", OneLine(name)), help.into());
     }
     let mut records = monitor.health.records.keys().chain(entries().flat_map(|one| &one.records).map(|(key, _)| key));
     if let Some(name) = &filter.name
         && !records.any(|key| filter.has_record(key, false))
     {
         let name = name.to_string();
-        return unknown("name", format!("workload with the name {}\n  help: `mcdns names` lists them", OneLine(&name)));
+        return unknown(
+            "name",
+            format!("workload with the name {}", OneLine(&name)),
+            help!("{} lists them", command!("mcdns names")),
+        );
     }
     Ok(())
 }

@@ -214,7 +214,7 @@ impl<'r, 'i> Reader<'r, 'i> {
                 error.field().and_then(|field| words.get(head.data_at + field)).or(words.last()).unwrap_or(&first);
             let message = format!("{} data: {error}", head.record_type);
             let mut finding = scope.finding(FindingCode::ZoneRdata, wrong.place(), message);
-            finding.help = error.suggestion().map(str::to_owned);
+            finding.help = error.suggestion().map(Into::into);
             return Err(finding.into());
         }
         let is_soa = head.record_type == RecordType::SOA;

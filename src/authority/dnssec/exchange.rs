@@ -25,6 +25,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, Reason},
     collections::SortedMap,
+    command, help,
     site::SiteName,
 };
 use mcdns_runtime::changed;
@@ -91,9 +92,12 @@ impl Exchange {
     }
 
     pub(super) fn findings(&self) -> Vec<Finding> {
-        let help = "run `mcdns link CONTEXT...` again, which grants the rights, and use the same release at all sites";
+        let help = help!(
+            "run {} again, which grants the rights, and use the same release at all sites",
+            command!("mcdns link CONTEXT...")
+        );
         let problems = lock(&self.problems);
-        problems.values().map(|message| Finding::new(Reason::KeysUnshared, message.clone()).help(help)).collect()
+        problems.values().map(|message| Finding::new(Reason::KeysUnshared, message.clone()).help(&help)).collect()
     }
 
     /// Runs until the runtime stops. A server that does not answer delays no other.

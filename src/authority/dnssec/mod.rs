@@ -26,6 +26,7 @@ use mcdns_config::DnssecSettings;
 use mcdns_control::sites::Servers;
 use mcdns_model::{
     check::{Finding, Reason, Severity},
+    command, help,
     site::records::{KeyHistory, KeyState},
 };
 use mcdns_runtime::{Change, Setup, SourceEvent, SourceStatus, changed};
@@ -329,7 +330,7 @@ impl SignedZone {
         let mut findings = self.exchange.findings();
         if self.keeper.in_use().is_some_and(|keys| keys.rollover.is_none() && !keys.additional.is_empty()) {
             let message = format!("{}: linked sites had different keys, so all of them sign", self.store());
-            let help = format!("replace them with one: `mcdns dnssec rollover {}`", self.store().apex);
+            let help = help!("replace them with one: {}", command!("mcdns dnssec rollover {}", self.store().apex));
             findings.push(Finding::new(Reason::KeysUnited, message).with_severity(Severity::Warning).help(help));
         }
         findings

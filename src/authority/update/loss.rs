@@ -35,7 +35,9 @@ impl DynamicZone {
         let _turn = self.turn.lock().await;
         match self.refresh().await {
             Err(StoreError::Held(own)) if own == checksum => {}
-            Ok(_) | Err(StoreError::Held(_)) => return Err(ActionError::Refused("the hold has ended".to_owned())),
+            Ok(_) | Err(StoreError::Held(_)) => {
+                return Err(ActionError::Refused("the hold has ended".to_owned(), None));
+            }
             Err(error) => return Err(failed(error)),
         }
         if self.store.may_write() {

@@ -6,6 +6,7 @@
 use std::ffi::{OsStr, OsString};
 
 use clap::{Arg, ArgAction, Command, ValueHint, builder::TypedValueParser, error::ErrorKind, value_parser};
+use mcdns_model::{check::Help, help};
 
 /// The flags that may precede the command.
 const LEADING_FLAGS: [&str; 2] = ["context", "kubeconfig"];
@@ -53,7 +54,8 @@ pub(super) fn move_leading_flags(program: &mut Command, words: Vec<OsString>) ->
     let Some(command) = rest.next().and_then(|name| program.find_subcommand(name)) else { return Ok(words) };
     let name = command.get_name().to_owned();
     if let Some(flag) = flags.into_iter().find(|flag| find_flag(command, flag).is_none()) {
-        let message = format!("`mcdns {name}` uses no cluster, so it has no --{flag}\n  help: leave out --{flag}");
+        let help = help!("leave out --{flag}");
+        let message = format!("`mcdns {name}` uses no cluster, so it has no --{flag}{}", help.line());
         return Err(program.error(ErrorKind::UnknownArgument, message));
     }
     kept.push(name.into());
@@ -95,10 +97,11 @@ impl TypedValueParser for NeedsOneNamespace {
         if value == "false" {
             return Ok(false);
         }
+        let help = Help::from("leave out -A, and name the namespace of an object with -n NAMESPACE");
         let message = format!(
-            "`mcdns {}` takes one object, so it cannot cover all namespaces\n  help: leave out -A, and name the \
-             namespace of an object with -n NAMESPACE",
-            command.get_name()
+            "`mcdns {}` takes one object, so it cannot cover all namespaces{}",
+            command.get_name(),
+            help.line()
         );
         Err(command.clone().error(ErrorKind::ArgumentConflict, message))
     }

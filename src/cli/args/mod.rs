@@ -20,6 +20,8 @@ use crate::{
     settings::{LOG_FORMATS, parse},
 };
 
+#[cfg(test)]
+mod advice_tests;
 pub(crate) mod command_line;
 mod console;
 mod dnssec;

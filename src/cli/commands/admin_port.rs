@@ -2,13 +2,16 @@
 
 use std::{fs::File, pin::Pin, sync::Arc, time::Duration};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::BodyExt as _;
 use hyper_util::rt::TokioIo;
-use mcdns_admin::{ApiError, ClusterSummary, Page, STATED_USER_HEADER};
+use mcdns_admin::{ApiError, COMMAND_FLAGS_HEADER, ClusterSummary, Page, STATED_USER_HEADER};
 use mcdns_control::replicas::{self, Replica};
-use mcdns_model::{bounded, check::OneLine};
+use mcdns_model::{
+    bounded,
+    check::{CommandFlags, ErrorWithHelp, OneLine, with_help},
+};
 use mcdns_sources::listener::{Stream, Tokens};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::{
@@ -40,6 +43,8 @@ pub(super) struct AdminPort {
     runtime: Arc<Runtime>,
     route: Route,
     token: Option<HeaderValue>,
+    /// What the server should add to the commands in its advice.
+    flags: Option<CommandFlags>,
 }
 
 enum Route {
@@ -113,8 +118,7 @@ impl AdminPort {
             Err(error) if !is_unavailable(&error) => return Ok(None),
             Err(error) => error,
         };
-        let why = why.to_string();
-        let why = why.lines().next().unwrap_or_default();
+
         output.say(&format!("note: computing from the objects of the host, because no replica can be asked: {why}"));
         Ok(None)
     }
@@ -124,12 +128,23 @@ impl AdminPort {
             Tokens::read_named(path).map_err(|why| anyhow!("admin.clientTokenFile {} {why}", path.display()))
         };
         let tokens = settings.admin_access.client_token_file.value.as_ref().map(read).transpose()?;
-        Ok(Self { runtime, route, token: tokens.and_then(|tokens| tokens.first().cloned()) })
+        Ok(Self { runtime, route, token: tokens.and_then(|tokens| tokens.first().cloned()), flags: None })
     }
 
     /// The URL of the console, or the name of the Pod.
     pub(super) fn describe(&self) -> String {
         self.route.to_string()
+    }
+
+    pub(super) fn with_flags(self, flags: CommandFlags) -> Self {
+        Self { flags: Some(flags), ..self }
+    }
+
+    /// The value of `--admin` that leads here; `None` for a Pod.
+    pub(super) fn address(&self) -> Option<String> {
+        let Route::Direct { url, tls } = &self.route else { return None };
+        let scheme = if tls.is_some() { "https://" } else { "" };
+        Some(format!("{scheme}{}", url.authority()?))
     }
 
     pub(super) fn is_in_cluster(&self) -> bool {
@@ -150,7 +165,7 @@ impl AdminPort {
             return Ok(metrics.into_owned());
         }
         let help = "name the admin port of mcdns with --admin ADDR:PORT, or a host cluster with --context";
-        let text = format!("unexpected response ({status}) from {}, which is not mcdns\n  help: {help}", self.route);
+        let text = with_help(format!("unexpected response ({status}) from {}, which is not mcdns", self.route), help);
         Err(ApiUnavailable(text).into())
     }
 
@@ -190,30 +205,33 @@ impl AdminPort {
         if let Some(token) = &self.token {
             request = request.header(header::AUTHORIZATION, token);
         }
+        if let Some(flags) = &self.flags {
+            request = request.header(COMMAND_FLAGS_HEADER, serde_urlencoded::to_string(flags)?);
+        }
         if let Some(user) = user {
             request = request.header(STATED_USER_HEADER, escape(&user));
         }
         let (status, body) = self.runtime.block_on(self.route.exchange(request, limit))?;
         let mismatch = || {
-            ApiUnavailable(format!(
-                "unexpected response ({status}) from {}\n  help: check that it is the admin port of mcdns, in this version",
-                self.route
+            ApiUnavailable(with_help(
+                format!("unexpected response ({status}) from {}", self.route),
+                "check that it is the admin port of mcdns, in this version",
             ))
         };
         if status.is_success() {
             return Ok(serde_json::from_slice(&body).map_err(|_| mismatch())?);
         }
-        let error: ApiError = serde_json::from_slice(&body).map_err(|_| mismatch())?;
-        match status {
-            // The server has rejected the arguments, and its message needs no prefix.
-            StatusCode::UNPROCESSABLE_ENTITY => bail!("{error}"),
-            StatusCode::UNAUTHORIZED => Err(ApiUnavailable(format!(
-                "the admin port answers 401: {error}\n  help: commands send the token in admin.clientTokenFile \
-                 (MCDNS_ADMIN_CLIENT_TOKEN_FILE)"
-            ))
-            .into()),
-            _ => bail!("the admin port answers {}: {error}", status.as_u16()),
+        let mut error: ApiError = serde_json::from_slice(&body).map_err(|_| mismatch())?;
+        // If the server has rejected the arguments, its message needs no prefix.
+        if status != StatusCode::UNPROCESSABLE_ENTITY {
+            error.error = format!("the admin port answers {}: {error}", status.as_u16());
         }
+        if status != StatusCode::UNAUTHORIZED {
+            return Err(error.into());
+        }
+        let mut help = error.help.unwrap_or_default();
+        help.push_clause("commands send the token in admin.clientTokenFile (MCDNS_ADMIN_CLIENT_TOKEN_FILE)");
+        Err(ApiUnavailable(with_help(error.error, help)).into())
     }
 }
 
@@ -224,15 +242,19 @@ pub(super) fn is_unavailable(error: &anyhow::Error) -> bool {
 
 /// The admin API cannot be used at all: it is unreachable, incompatible, or rejects the token.
 #[derive(Debug)]
-struct ApiUnavailable(String);
+struct ApiUnavailable(ErrorWithHelp);
 
 impl std::fmt::Display for ApiUnavailable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
+        self.0.fmt(f)
     }
 }
 
-impl std::error::Error for ApiUnavailable {}
+impl std::error::Error for ApiUnavailable {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        Some(&self.0)
+    }
+}
 
 impl Route {
     async fn connect(&self) -> Result<Pin<Box<dyn Stream>>> {
@@ -268,7 +290,7 @@ impl Route {
                 return error;
             }
             let place = if matches!(self, Self::Direct { .. }) { host.to_owned() } else { format!("of {self}") };
-            ApiUnavailable(format!("cannot connect to the admin port {place}: {}\n  help: {help}", error.root_cause()))
+            ApiUnavailable(with_help(format!("cannot connect to the admin port {place}: {}", error.root_cause()), help))
                 .into()
         })
     }
@@ -313,9 +335,9 @@ fn parse_url(text: &str) -> Result<Uri> {
             && url.path_and_query().is_none_or(|path| path == "/")
     };
     whole.parse().ok().filter(is_valid).with_context(|| {
-        format!(
-            "`{}` is not an admin address\n  help: write ADDR:PORT, http://HOST:PORT or https://HOST:PORT",
-            OneLine(text)
+        with_help(
+            format!("`{}` is not an admin address", OneLine(text)),
+            "write ADDR:PORT, http://HOST:PORT or https://HOST:PORT",
         )
     })
 }
@@ -331,7 +353,7 @@ fn connector(settings: &Settings) -> Result<TlsConnector> {
     }
     ensure!(
         !roots.is_empty(),
-        "there is no certificate to trust\n  help: name a PEM file with admin.clientCa (MCDNS_ADMIN_CLIENT_CA)"
+        with_help("there is no certificate to trust", "name a PEM file with admin.clientCa (MCDNS_ADMIN_CLIENT_CA)")
     );
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     Ok(Arc::new(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth())

@@ -14,7 +14,10 @@ use hickory_proto::{
 };
 use mcdns_admin::answer::mnemonic;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Finding, FindingCode, Severity};
+use mcdns_model::{
+    check::{Finding, FindingCode, Severity},
+    command, help,
+};
 
 use super::dns_client;
 
@@ -67,7 +70,7 @@ pub(super) fn verify(
         let finding = Finding::new(FindingCode::DelegationChain, message);
         findings.push(Finding {
             severity: Severity::Warning,
-            ..finding.help("give the parent what `mcdns dnssec ds` prints")
+            ..finding.help(help!("give the parent what {} prints", command!("mcdns dnssec ds")))
         });
     }
     for (server, response) in servers {
@@ -90,8 +93,10 @@ impl Problem {
     fn into_finding(self, apex: &OwnerName) -> Finding {
         match self {
             Self::Broken(place) => {
-                let help = "compare the DS at the parent with `mcdns dnssec ds`, and check the keys and the clock of \
-                            this server";
+                let help = help!(
+                    "compare the DS at the parent with {}, and check the keys and the clock of this server",
+                    command!("mcdns dnssec ds")
+                );
                 Finding::new(FindingCode::DelegationChain, format!("{apex} does not validate: {place}")).help(help)
             }
             Self::Unsupported(what) => {

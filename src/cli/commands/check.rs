@@ -8,7 +8,7 @@ use mcdns_answer::clients::GeoTable;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope, bounded,
-    check::{Finding, FindingCode, OneLine, Reason, Severity, delegation::ZoneSays},
+    check::{Finding, FindingCode, OneLine, Reason, Severity, delegation::ZoneSays, with_help},
 };
 use mcdns_sources::{
     master_file,
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     args,
-    output::{Output, Paint},
+    output::{Output, Paint, error_helps, error_message},
     settings::{Flags, Settings},
 };
 
@@ -37,7 +37,7 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
     let view = arguments.view.as_deref();
     let apex = arguments.delegation.as_ref();
     if view.is_some() && (apex.is_none() || arguments.paths.is_empty() && host.is_none()) {
-        bail!("--view needs --delegation and a path\n  help: leave it out; the findings cover all views");
+        bail!(with_help("--view needs --delegation and a path", "leave it out; the findings cover all views"));
     }
     let mut findings = Vec::new();
     let mut local_zone = None;
@@ -50,10 +50,10 @@ pub(super) fn check(arguments: &args::Check, settings: &Settings, output: Output
     }
     if let Some(apex) = apex {
         if local_zone.is_none() && !arguments.paths.is_empty() {
-            bail!(
-                "none of the paths contains the zone {apex}\n  help: name its master file or directory, or give no \
-                 path to ask its servers"
-            );
+            bail!(with_help(
+                format!("none of the paths contains the zone {apex}"),
+                "name its master file or directory, or give no path to ask its servers"
+            ));
         }
         let read = |host: &args::Host| delegation::Installed::read(host, apex, view, settings, output);
         let runtime = single_thread_runtime()?;
@@ -207,26 +207,23 @@ fn check_settings(
     command_settings: &Settings,
     output: Output,
 ) -> Result<PathResult> {
-    let mut settings = match Settings::resolve_with(
-        Some(path),
-        std::iter::empty(),
-        &Flags::default(),
-        super::check_providers,
-    ) {
-        Ok(settings) => settings,
-        Err(_) if let Some(findings) = check_host_objects(path) => {
-            output.say(
+    let mut settings =
+        match Settings::resolve_with(Some(path), std::iter::empty(), &Flags::default(), super::check_providers) {
+            Ok(settings) => settings,
+            Err(_) if let Some(findings) = check_host_objects(path) => {
+                output.say(
                 "only the fields are checked; to check the clusters and workloads that they name, check a directory",
             );
-            return Ok(PathResult::partial(findings, None));
-        }
-        Err(refused) if refused.findings.iter().any(|one| one.field.as_deref() == Some("apiVersion")) => bail!(
-            "{} holds a Kubernetes object that cannot be checked alone\n  help: check the federation directory that it \
-             belongs to, the one with the folder `host`",
-            path.display()
-        ),
-        Err(refused) => return Ok(PathResult::partial(refused.findings, None)),
-    };
+                return Ok(PathResult::partial(findings, None));
+            }
+            Err(refused) if refused.findings.iter().any(|one| one.field.as_deref() == Some("apiVersion")) => {
+                bail!(with_help(
+                    format!("{} holds a Kubernetes object that cannot be checked alone", path.display()),
+                    "check the federation directory that it belongs to, the one with the folder `host`"
+                ))
+            }
+            Err(refused) => return Ok(PathResult::partial(refused.findings, None)),
+        };
     // The server may get `--state-dir`, so this command's own state directory (`MCDNS_STATE_DIR`) is the default.
     if settings.state_dir.value.is_none() {
         settings.state_dir.clone_from(&command_settings.state_dir);
@@ -256,7 +253,8 @@ fn check_valid_settings(
         Ok(checked) => PathResult { findings: [findings, checked.findings].concat(), ..checked },
         Err(error) => {
             findings.extend(engine_options(settings).1);
-            let finding = Finding::new(FindingCode::RefusedSetting, format!("{error:#}"));
+            let help = error_helps(&error).into_iter().next();
+            let finding = Finding { help, ..Finding::new(FindingCode::RefusedSetting, error_message(&error)) };
             findings.push(finding.at(&path.display().to_string().into(), 0, 0));
             PathResult::partial(findings, None)
         }

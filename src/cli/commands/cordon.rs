@@ -12,8 +12,9 @@ use mcdns_control::{
 };
 use mcdns_engine::Scenario;
 use mcdns_model::{
-    check::{OneLine, suggestion},
+    check::{OneLine, suggestion, with_help},
     collections::CollectBTree as _,
+    command,
 };
 use mcdns_runtime::now;
 
@@ -54,7 +55,7 @@ pub(super) fn cordon(arguments: &Cordon, settings: &Settings, output: Output) ->
     let before = at_host(&arguments.host, &arguments.cluster, Some(reason), settings, output)?;
     output.say(&match before.as_deref() {
         None | Some("false") => {
-            let undo = choice.flags(None).complete(&format!("`mcdns uncordon {}`", arguments.cluster));
+            let undo = command!("mcdns uncordon {}", arguments.cluster).with_flags(&choice.flags(None));
             format!("{} is cordoned, even when it is healthy, until you run {undo}", arguments.cluster)
         }
         Some(_) => format!("{} was already cordoned", arguments.cluster),
@@ -118,7 +119,10 @@ fn preview(cluster: &str, is_cordon: bool, choice: ServerChoice<'_>) -> Result<O
         let Federation { engine, sites, .. } = live::load(host, settings, output)?;
         let known = || engine.facts().cluster_states().map(|(name, _)| &**name);
         if known().all(|name| name != cluster) {
-            bail!("the host has no cluster {}\n  help: {}", OneLine(cluster), suggestion(cluster, known(), "clusters"));
+            bail!(with_help(
+                format!("the host has no cluster {}", OneLine(cluster)),
+                suggestion(cluster, known(), "clusters")
+            ));
         }
         simulate::offline(&engine, &sites, &Scenario::Cordon(cluster.into(), is_cordon), settings)?
     };
@@ -136,7 +140,7 @@ fn at_host(
     output: Output,
 ) -> Result<Option<String>> {
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
-    let host_down = |error: anyhow::Error| error.context(format!("the host was not updated\n  help: {HOST_DOWN_HELP}"));
+    let host_down = |error: anyhow::Error| error.context(with_help("the host was not updated", HOST_DOWN_HELP));
     single_thread_runtime()?.block_on(async {
         let client = kube_clients::host(host, settings, "").await.map_err(host_down)?;
         let annotated = match cordon::set(&client, &namespace, cluster, reason).await {
@@ -156,7 +160,7 @@ fn at_host(
         let state = engine.facts().cluster_states().find(|(name, _)| ***name == *cluster).map(|(_, state)| state);
         if annotated.is_err() && state.is_none() && ordered.is_none() {
             let help = suggestion(cluster, engine.facts().cluster_states().map(|(name, _)| &**name), "clusters");
-            bail!("no linked site has a cluster {}\n  help: {help}", OneLine(cluster));
+            bail!(with_help(format!("no linked site has a cluster {}", OneLine(cluster)), help));
         }
         store.submit(&site, &[sites.operations.cordon_order(cluster, reason, now())]).await.context(extent)?;
         Ok(ordered.or(annotated.unwrap_or_else(|_| state.filter(|state| state.cordoned).map(|_| String::new()))))
@@ -166,9 +170,7 @@ fn at_host(
 /// Returns each replica that answers, with its view of a cluster. The host is already updated, so a failure is a note.
 fn ask_replicas(cluster: &str, choice: ServerChoice<'_>) -> Vec<(AdminPort, ClusterSummary)> {
     let note = |whose: &str, error: anyhow::Error| {
-        let error = error.to_string();
-        let cause = error.lines().next().unwrap_or_default();
-        choice.output.say(&format!("note: an earlier command with --admin may still apply at {whose}: {cause}"));
+        choice.output.say(&format!("note: an earlier command with --admin may still apply at {whose}: {error}"));
     };
     let ports = AdminPort::of_all_replicas(choice.host, choice.settings).unwrap_or_else(|error| {
         note("a replica", error);

@@ -10,7 +10,10 @@ use anyhow::{Result, bail};
 use mcdns_admin::{Access, Admin, authority_metrics::collect_authority};
 use mcdns_authority::Authority;
 use mcdns_control::sites::Servers;
-use mcdns_model::{check::Finding, collections::StableSort as _};
+use mcdns_model::{
+    check::{Finding, with_help},
+    collections::StableSort as _,
+};
 use mcdns_runtime::{
     Components, Inbox, Runtime, RuntimeHandle, Setup, Sockets, SourceId, State, open_state, run_agent,
 };
@@ -119,9 +122,10 @@ async fn bind_admin(settings: &Settings, took_over: bool) -> Result<Option<TcpLi
                 tracing::warn!(%address, %error, "admin port disabled: address in use; choose another with --admin");
                 return Ok(None);
             }
-            Err(error) => bail!(
-                "the admin port {address} cannot be opened: {error}\n  help: choose another with --admin ADDR:PORT"
-            ),
+            Err(error) => bail!(with_help(
+                format!("the admin port {address} cannot be opened: {error}"),
+                "choose another with --admin ADDR:PORT"
+            )),
         }
     }
 }

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use mcdns_control::replicas::Replica;
-use mcdns_model::check::OneLine;
+use mcdns_model::check::{OneLine, with_help};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -45,7 +45,10 @@ pub(super) fn dashboard(arguments: &Dashboard, settings: &Settings, output: Outp
     }
     ensure!(
         arguments.listen.is_none_or(|address| address.ip().is_loopback()),
-        "--listen must be a loopback address, because whoever reaches it may cordon and drain\n  help: write 127.0.0.1:PORT"
+        with_help(
+            "--listen must be a loopback address, because whoever reaches it may cordon and drain",
+            "write 127.0.0.1:PORT"
+        )
     );
     single_thread_runtime()?.block_on(async {
         let forwarder = Arc::new(Forwarder {
@@ -76,7 +79,7 @@ pub(super) fn dashboard(arguments: &Dashboard, settings: &Settings, output: Outp
 async fn bind(address: Option<SocketAddr>) -> Result<TcpListener> {
     let defaults = [DEFAULT_PORT, 0].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let candidates = if address.is_some() { address.as_slice() } else { &defaults };
-    TcpListener::bind(candidates).await.context("cannot listen\n  help: choose another address with --listen")
+    TcpListener::bind(candidates).await.context(with_help("cannot listen", "choose another address with --listen"))
 }
 
 fn open_console(url: &str, arguments: &Dashboard, output: Output) -> Result<()> {

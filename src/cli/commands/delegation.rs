@@ -22,6 +22,7 @@ use mcdns_model::{
     check::{
         Finding, FindingCode, Severity,
         delegation::{self, NameServers, ParentSays, ServerSays, SoaAnswer, ZoneSays},
+        with_help,
     },
     collections::{CollectBTree as _, SortedMap, StableSort as _},
 };
@@ -103,7 +104,9 @@ pub(super) async fn check(
     let name = Name::from_labels(apex.labels()).context("the name cannot be queried")?;
     let resolver = arguments.resolver.or_else(dns_client::system_resolver);
     let parents = match &arguments.parent[..] {
-        [] => servers_of_parent(resolver, apex).await.map_err(|error| anyhow!("{error:#}\n  help: {RESOLVER_HELP}"))?,
+        [] => servers_of_parent(resolver, apex)
+            .await
+            .map_err(|error| anyhow!(with_help(format!("{error:#}"), RESOLVER_HELP)))?,
         named => named.iter().map(|address| (address.to_string(), *address)).collect(),
     };
     let parent_servers = dns_client::reachable(parents, output);
@@ -117,7 +120,7 @@ pub(super) async fn check(
             })
             .collect();
         let reasons = if reasons.is_empty() { "none can be reached".to_owned() } else { reasons.join("; ") };
-        bail!("no server of the parent zone of {apex} answers ({reasons})\n  help: {RESOLVER_HELP}");
+        bail!(with_help(format!("no server of the parent zone of {apex} answers ({reasons})"), RESOLVER_HELP));
     }
     let mut known = NameServers::new();
     for (_, response) in &parents {
@@ -154,7 +157,7 @@ pub(super) async fn check(
     let mut findings = delegation::compare(apex, &parents, &zone, &responses, &unresolved);
     // The self-check has other advice for a silent server, so `compare` gives none.
     for finding in findings.iter_mut().filter(|finding| finding.code == FindingCode::DelegationLame) {
-        finding.help.get_or_insert_with(|| SILENT_HELP.to_owned());
+        finding.help.get_or_insert_with(|| SILENT_HELP.into());
     }
     findings.retain(|finding| finding.code != FindingCode::DelegationSerial);
     findings.extend(serials);
@@ -163,10 +166,10 @@ pub(super) async fn check(
     }
     let has_error = findings.iter().any(|finding| finding.severity == Severity::Error);
     if zone.name_servers.is_empty() && !known.is_empty() && !has_error {
-        bail!(
-            "the NS records of {apex} cannot be read from any of its servers\n  help: name a server that this machine \
-             reaches with --server ADDR"
-        );
+        bail!(with_help(
+            format!("the NS records of {apex} cannot be read from any of its servers"),
+            "name a server that this machine reaches with --server ADDR"
+        ));
     }
     findings.stable_sort();
     Ok(findings)
@@ -413,7 +416,7 @@ async fn resolve_servers(
     for (name, addresses) in known {
         let mut addresses = addresses.clone();
         if addresses.is_empty() && !name.is_at_or_below(apex) {
-            let help = || format!("{name} is outside {apex}, and no resolver is configured\n  help: {RESOLVER_HELP}");
+            let help = || with_help(format!("{name} is outside {apex}, and no resolver is configured"), RESOLVER_HELP);
             let host = Name::from_labels(name.labels()).context("the name cannot be queried")?;
             addresses.extend(dns_client::addresses(resolver.with_context(help)?, &host).await);
         }

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use http::Method;
 use mcdns_authority::DnssecStatus;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::OneLine;
+use mcdns_model::check::{OneLine, with_help};
 
 use super::{
     Outcome,
@@ -36,9 +36,14 @@ pub(super) fn dnssec(arguments: &args::Dnssec, settings: &Settings, output: Outp
         zones.retain(|status| apex.as_ref().is_none_or(|apex| *apex == status.zone));
         ensure!(
             !zones.is_empty(),
-            "{} signed online at {}\n  help: set dnssec: {{enabled: true}} in serve.zones",
-            apex.map_or_else(|| "no zone is".to_owned(), |apex| format!("{apex} is not")),
-            port.describe()
+            with_help(
+                format!(
+                    "{} signed online at {}",
+                    apex.map_or_else(|| "no zone is".to_owned(), |apex| format!("{apex} is not")),
+                    port.describe()
+                ),
+                "set dnssec: {enabled: true} in serve.zones"
+            )
         );
         zones
     };

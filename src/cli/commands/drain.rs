@@ -15,7 +15,8 @@ use mcdns_control::{
 };
 use mcdns_engine::{Scenario, Simulation};
 use mcdns_model::{
-    check::{OneLine, Reason},
+    check::{OneLine, Reason, with_help},
+    command, help,
     units::TimeSpan,
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -76,7 +77,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
         Store::Host { runtime, client, namespace } => {
             let Federation { mut engine, sites, diagnostics, .. } = live::load(&target.host, settings, output)?;
             if runtime.block_on(linkage(client, namespace, settings, output))? == Linkage::Agent {
-                bail!("this site is an agent, so a drain here would have no effect\n  help: {USE_SERVER}");
+                bail!(with_help("this site is an agent, so a drain here would have no effect", USE_SERVER));
             }
             if let Some(finding) = diagnostics.iter().find(|finding| finding.reason == Reason::SiteUnreachable) {
                 bail!("{}", finding.message);
@@ -84,7 +85,7 @@ pub(super) fn drain(arguments: &Drain, settings: &Settings, output: Output) -> R
             for cluster in arguments.to.iter().chain([&target.cluster]) {
                 live::assume_cluster(&mut engine, cluster, settings, output);
             }
-            let plan = request.plan(&target.cluster, &engine, &DrainSource::Host).map_err(anyhow::Error::msg)?;
+            let plan = request.plan(&target.cluster, &engine, &DrainSource::Host)?;
             if request.dry_run {
                 let scenario = Scenario::Drain(plan.name, plan.spec);
                 return preview(&simulate::offline(&engine, &sites, &scenario, settings)?, target, output);
@@ -131,7 +132,7 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
             for stored in &in_host {
                 match DrainSummary::stored(stored) {
                     Ok(drain) => all.push(drain),
-                    Err(why) => output.say(&format!("warning: {why}\n  help: correct or delete it with kubectl")),
+                    Err(why) => output.advise(&format!("warning: {why}"), "correct or delete it with kubectl"),
                 }
             }
             let is_known = |entry: &String| {
@@ -145,7 +146,7 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
             let store = OrderStore::new(client, namespace);
             let response = match runtime.block_on(linkage(client, namespace, settings, output))? {
                 Linkage::Unlinked | Linkage::Unknown => request.select(&target.cluster, all, &DrainSource::Host),
-                Linkage::Agent => bail!("this site is an agent, which knows no drains\n  help: {USE_SERVER}"),
+                Linkage::Agent => bail!(with_help("this site is an agent, which knows no drains", USE_SERVER)),
                 Linkage::Server(site) => {
                     let (engine, sites) = runtime.block_on(live::sites_at(client, namespace, settings))?;
                     let (response, orders) = request.select_at_sites(&target.cluster, all, &sites, &engine);
@@ -176,9 +177,10 @@ pub(super) fn undrain(target: &DrainTarget, settings: &Settings, output: Output)
 fn warn_if_synced(drain: &objects::StoredDrain, effect: &str, remedy: &str, output: Output) {
     if let Some(tool) = drain.synced_by {
         let name = OneLine(&drain.name);
-        output.say(&format!(
-            "warning: {tool} manages Drain {name}, so its next sync {effect}\n  help: {remedy} the Drain in Git"
-        ));
+        output.advise(
+            &format!("warning: {tool} manages Drain {name}, so its next sync {effect}"),
+            format!("{remedy} the Drain in Git"),
+        );
     }
 }
 
@@ -195,7 +197,7 @@ fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, outp
     let mut line = progress(drain);
     let mut shown = String::new();
     let mut last_progress = started;
-    let failure = loop {
+    let failure: Option<anyhow::Error> = loop {
         if line != shown {
             bar.set_position(drain.percent.into());
             bar.set_message(line.clone());
@@ -210,15 +212,25 @@ fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, outp
         if drain.phase != mcdns_model::traffic::DrainPhase::Blocked.as_str() {
             last_progress = Instant::now();
         } else if timeout.is_none() && last_progress.elapsed() > BLOCKED_LIMIT {
-            break Some(format!(
-                "{drain} is blocked, and continues\n  help: run the listed services elsewhere; with --timeout, the command waits for that"
-            ));
+            break Some(
+                with_help(
+                    format!("{drain} is blocked, and continues"),
+                    "run the listed services elsewhere; with --timeout, the command waits for that",
+                )
+                .into(),
+            );
         }
         if timeout.is_some_and(|timeout| started.elapsed() >= timeout) {
-            break Some(format!(
-                "timed out waiting for {drain}, which continues\n  help: repeat the command to wait again, or end it with `mcdns undrain {}`",
-                drain.cluster
-            ));
+            break Some(
+                with_help(
+                    format!("timed out waiting for {drain}, which continues"),
+                    help!(
+                        "repeat the command to wait again, or end it with {}",
+                        command!("mcdns undrain {}", drain.cluster)
+                    ),
+                )
+                .into(),
+            );
         }
         thread::sleep(POLL_INTERVAL);
         line = match store.get(&drain.name) {
@@ -226,16 +238,16 @@ fn wait(store: &Store, drain: &mut DrainSummary, timeout: Option<Duration>, outp
                 *drain = current;
                 progress(drain)
             }
-            Ok(None) => break Some(format!("{drain} was removed before it was complete")),
+            Ok(None) => break Some(anyhow!("{drain} was removed before it was complete")),
             Err(error) if error.downcast_ref::<objects::DrainError>().is_some_and(|error| !error.is_transient()) => {
-                break Some(error.to_string());
+                break Some(error);
             }
             Err(error) => format!("cannot read the progress, retrying: {}", OneLine(&error.root_cause().to_string())),
         };
     };
     bar.abandon();
     failure.map_or(Outcome::Fine, |failure| {
-        output.error(&anyhow!(failure));
+        output.error(&failure);
         Outcome::Findings
     })
 }

@@ -15,7 +15,7 @@ use mcdns_engine::{
 };
 use mcdns_model::{
     Timestamp,
-    check::OneLine,
+    check::{OneLine, with_help},
     traffic::{AddressVerdict, pool_label},
 };
 use mcdns_publish::delegation::Delegation;
@@ -49,7 +49,7 @@ pub(super) fn explain(
     if arguments.history {
         anyhow::ensure!(
             view.is_none(),
-            "--history shows all views\n  help: leave out --view; each change names its view"
+            with_help("--history shows all views", "leave out --view; each change names its view")
         );
         return history(arguments, &choice.local_first()?, output);
     }

@@ -9,7 +9,11 @@ use mcdns_admin::{
     objects::{ExplainedObject, Selection, parse_workload},
 };
 use mcdns_config::Settings;
-use mcdns_model::{WorkloadKind, WorkloadRef, check::OneLine};
+use mcdns_model::{
+    WorkloadKind, WorkloadRef,
+    check::{Help, OneLine, with_help},
+    command, help,
+};
 
 use super::{
     Outcome,
@@ -21,7 +25,7 @@ use super::{
 };
 use crate::{
     args,
-    output::{Output, Paint, plural, quote},
+    output::{Output, Paint, plural},
 };
 
 /// The most commands that are suggested for other namespaces.
@@ -35,18 +39,24 @@ pub(super) fn selector(arguments: &args::Explain, settings: &Settings) -> Result
         if arguments.namespace.is_none() {
             return Ok(None);
         }
-        ensure!(!text.contains('.'), "--namespace needs an object\n  help: write KIND/NAME, such as service/{text}");
+        ensure!(
+            !text.contains('.'),
+            with_help("--namespace needs an object", format!("write KIND/NAME, such as service/{text}"))
+        );
     }
     ensure!(
         !arguments.history && arguments.client.is_none() && arguments.record_type.is_none() && arguments.view.is_none(),
-        "--history, --client, --type and --view need a DNS name\n  help: leave them out to list the names of the object"
+        with_help(
+            "--history, --client, --type and --view need a DNS name",
+            "leave them out to list the names of the object"
+        )
     );
     if let (Some(written), Some(flag)) = (&selector.namespace, &arguments.namespace) {
         // With --namespace, the first of two parts is most likely a misspelt kind.
         if written != flag && selector.kind.is_none() {
             parse_workload(written, flag, &selector.name)?;
         }
-        ensure!(written == flag, "{text} is not in namespace {flag}\n  help: leave out --namespace");
+        ensure!(written == flag, with_help(format!("{text} is not in namespace {flag}"), "leave out --namespace"));
     }
     let namespace = selector.namespace.take().or_else(|| arguments.namespace.clone());
     let namespace = namespace.or_else(|| kube_clients::context_namespace(&arguments.host, settings));
@@ -83,13 +93,7 @@ pub(super) fn explain(
                 None => offline(live::load(host, settings, output)?, Selection::default())?,
             }
         }
-        None => {
-            let port = choice.local_first()?;
-            let mut explained: ExplainedObject = ask(&port)?;
-            let flags = choice.flags(Some(&port));
-            explained.findings.iter_mut().for_each(|text| *text = flags.complete(text));
-            explained
-        }
+        None => ask(&choice.with_flags(choice.local_first()?))?,
     };
     output.print(&match arguments.output.notation() {
         Some(notation) => notation.format(&explained)?,
@@ -105,7 +109,7 @@ pub(super) fn explain(
 }
 
 /// Says where else to look for an object that was not found. `source` is appended to the suggested commands.
-fn namespace_advice(explained: &ExplainedObject, selector: &Selector, source: &str) -> Option<String> {
+fn namespace_advice(explained: &ExplainedObject, selector: &Selector, source: &[String]) -> Option<String> {
     let kind = selector.kind.unwrap_or(WorkloadKind::Service).as_str();
     let name = &selector.name;
     let others = &explained.other_namespaces;
@@ -113,37 +117,38 @@ fn namespace_advice(explained: &ExplainedObject, selector: &Selector, source: &s
         let namespace = selector.namespace.as_deref()?;
         let is_absent = explained.clusters.iter().all(|one| one.exists == Some(false));
         return is_absent.then(|| {
-            format!(
-                "there is no {kind} {name} in namespace {namespace}\n  help: name another namespace with -n NAMESPACE"
-            )
+            let help = Help::from("name another namespace with -n NAMESPACE");
+            format!("there is no {kind} {name} in namespace {namespace}{}", help.line())
         });
     }
-    let program = args::program_name().replace('-', " ");
+
     let object = format!("{}/{name}", kind.to_ascii_lowercase());
-    let mut lines = vec![format!("{kind} {name} is known in {}", plural(others.len(), "other namespace"))];
+    let mut text = format!("{kind} {name} is known in {}", plural(others.len(), "other namespace"));
     for namespace in others.iter().take(MAX_SUGGESTIONS) {
-        lines.push(format!("  help: run `{program} explain {object} -n {}{source}`", quote(namespace)));
+        let command = command!("mcdns explain {} -n {}", object, namespace).with_arguments(source);
+        let command = if args::program_name() == "kubectl-mcdns" { command.as_kubectl_plugin() } else { command };
+        text += &help!("run {}", command).line();
     }
     if others.len() > MAX_SUGGESTIONS {
-        lines.push(format!("  help: the others are {}", others[MAX_SUGGESTIONS..].join(", ")));
+        text += &help!("the others are {}", others[MAX_SUGGESTIONS..].join(", ")).line();
     }
-    Some(lines.join("\n"))
+    Some(text)
 }
 
-/// The arguments that make another `explain` read the same federation. Each is quoted, and follows a space.
-fn source_arguments(arguments: &args::Explain, common: &args::Common, admin: Option<&str>) -> String {
+/// The arguments that make another `explain` read the same federation.
+fn source_arguments(arguments: &args::Explain, common: &args::Common, admin: Option<&str>) -> Vec<String> {
     let path = |path: Option<&Path>| path.map(|path| path.display().to_string());
     let host = &arguments.host;
     let values = [
-        (" ", path(arguments.directory.as_deref())),
-        (" --admin ", admin.map(str::to_owned)),
-        (" --kubeconfig ", path(host.kubeconfig.as_deref())),
-        (" --context ", host.context.clone()),
-        (" --kubefed-namespace ", host.kubefed_namespace.clone()),
-        (" --settings ", path(common.settings.as_deref())),
-        (" --hosts ", path(common.hosts.as_deref())),
+        ("--admin", admin.map(str::to_owned)),
+        ("--kubeconfig", path(host.kubeconfig.as_deref())),
+        ("--context", host.context.clone()),
+        ("--kubefed-namespace", host.kubefed_namespace.clone()),
+        ("--settings", path(common.settings.as_deref())),
+        ("--hosts", path(common.hosts.as_deref())),
     ];
-    values.into_iter().filter_map(|(flag, value)| Some(format!("{flag}{}", quote(&value?)))).collect()
+    let flags = values.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?]));
+    path(arguments.directory.as_deref()).into_iter().chain(flags.flatten()).collect()
 }
 
 fn render(ExplainedObject { object, clusters, names, findings, .. }: &ExplainedObject, output: Output) -> String {
@@ -162,10 +167,9 @@ fn render(ExplainedObject { object, clusters, names, findings, .. }: &ExplainedO
         let view = one.view.as_ref().map(|view| format!(" (view {})", OneLine(view))).unwrap_or_default();
         lines.push(format!("  {}{view}: {}", one.name, OneLine(&one.answer)));
         lines.extend(one.publishers.iter().map(|one| {
-            format!(
-                "    publisher {}",
-                OneLine(format!("{}: {}; {}", one.publisher, one.state, one.message).trim_end_matches("; "))
-            )
+            let separator = if one.message.is_empty() { "" } else { "; " };
+            let line = format!("{}: {}{separator}{}", one.publisher, one.state, one.message);
+            format!("    publisher {}", OneLine(&line))
         }));
     }
     if !findings.is_empty() {

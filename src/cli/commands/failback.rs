@@ -4,8 +4,9 @@ use anyhow::Result;
 use mcdns_api::{policy::PinStatus, traffic::parse_time};
 use mcdns_model::{
     Timestamp,
-    check::OneLine,
+    check::{ErrorWithHelp, OneLine, with_help},
     collections::SortedSet,
+    command, help,
     traffic::{
         after,
         failback::{PinEffect, TIERS_DIFFER},
@@ -45,10 +46,14 @@ pub(super) fn failback(arguments: &Failback, settings: &Settings, output: Output
         }
         let outcome = end_pins(&policy, &state, arguments, output).await?;
         if !arguments.dry_run && next_pin(&state).is_some() {
-            output.say(&policy.flags.complete(
-                "the pin that was due has not formed, so that workload stays failed over\n  help: `mcdns status` shows \
-                 whether a leader runs, and whether another site still serves the earlier tier",
-            ));
+            policy.advise(
+                output,
+                "the pin that was due has not formed, so that workload stays failed over",
+                &help!(
+                    "{} shows whether a leader runs, and whether another site still serves the earlier tier",
+                    command!("mcdns status")
+                ),
+            );
             return Ok(Outcome::Findings);
         }
         Ok(outcome)
@@ -85,7 +90,7 @@ async fn end_pins(policy: &PolicyClient, state: &PolicyState, arguments: &Failba
     }
     let unless_forced = || if arguments.force { None } else { refusal(state, &policy.namespace) };
     if let Some(refusal) = state.obstacle().or_else(unless_forced) {
-        output.say(&policy.flags.complete(&format!("nothing was changed, because {refusal}")));
+        policy.advise(output, &format!("nothing was changed, because {refusal}"), &refusal.help);
         return Ok(Outcome::Findings);
     }
     if arguments.dry_run {
@@ -103,25 +108,27 @@ async fn end_pins(policy: &PolicyClient, state: &PolicyState, arguments: &Failba
 }
 
 /// Says why the pins end only with `--force`, and what to do.
-fn refusal(state: &PolicyState, namespace: &str) -> Option<String> {
+fn refusal(state: &PolicyState, namespace: &str) -> Option<ErrorWithHelp> {
     if state.is_status_outdated() {
-        return Some(
-            "the status does not follow the last edit of the policy\n  help: `mcdns status` shows whether a leader \
-             runs; --force ends the pins anyway"
-                .to_owned(),
-        );
+        return Some(with_help(
+            "the status does not follow the last edit of the policy",
+            help!("{} shows whether a leader runs; --force ends the pins anyway", command!("mcdns status")),
+        ));
     }
     if let Some(difference) = state.true_condition(TIERS_DIFFER) {
-        return Some(format!(
-            "{}\n  help: give the policy the same spec.failover.tiers at every site; --force ends the pins anyway, and \
-             each site then serves its own first healthy tier",
-            OneLine(difference)
+        return Some(with_help(
+            OneLine(difference).to_string(),
+            "give the policy the same spec.failover.tiers at every site; --force ends the pins anyway, and each site \
+             then serves its own first healthy tier",
         ));
     }
     if state.current_pins().iter().any(lacks_healthy_tier) {
-        return Some(format!(
-            "an earlier tier is not healthy\n  help: `mcdns status -n {namespace}` shows why; --force ends the pins \
-             anyway, and a workload that stays failed over is pinned again"
+        return Some(with_help(
+            "an earlier tier is not healthy",
+            help!(
+                "{} shows why; --force ends the pins anyway, and a workload that stays failed over is pinned again",
+                command!("mcdns status -n {}", namespace)
+            ),
         ));
     }
     None
@@ -160,14 +167,15 @@ async fn await_end(policy: &PolicyClient, resumed: &[PinStatus], output: Output)
             return Ok(Outcome::Fine);
         }
         if remaining.iter().all(|pin| resumed.iter().all(|other| other.id != pin.id)) {
-            output.say("a new pin was made meanwhile\n  help: run this command again");
+            output.advise("a new pin was made meanwhile", "run this command again");
             return Ok(Outcome::Findings);
         }
         if Instant::now() >= deadline {
-            output.say(&policy.flags.complete(
-                "spec.failover.resume is written, but the status still has the pin\n  help: `mcdns status` shows \
-                     whether a leader runs and accepts the policy",
-            ));
+            policy.advise(
+                output,
+                "spec.failover.resume is written, but the status still has the pin",
+                &help!("{} shows whether a leader runs and accepts the policy", command!("mcdns status")),
+            );
             return Ok(Outcome::Findings);
         }
         sleep(POLL).await;
@@ -186,8 +194,8 @@ mod tests {
             refusal(&PolicyState { generation: Some(2), status, ..PolicyState::default() }, "shop")
         };
         let differ = json!([{"type": "TiersDiffer", "status": "True", "message": "site ohio has other tiers"}]);
-        assert!(refusal_of(2, differ).unwrap().starts_with("site ohio has other tiers\n"));
-        assert!(refusal_of(1, json!([])).unwrap().starts_with("the status does not follow"));
+        assert_eq!(refusal_of(2, differ).unwrap().message, "site ohio has other tiers");
+        assert!(refusal_of(1, json!([])).unwrap().message.starts_with("the status does not follow"));
         assert_eq!(refusal_of(2, json!([])), None);
     }
 

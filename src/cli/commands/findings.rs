@@ -10,7 +10,10 @@ use crate::{args, output::Output, settings::Settings};
 /// Prints the findings of one replica, in the formats of `mcdns check`.
 pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: Output) -> Result<Outcome> {
     let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
-    let port = choice.cluster_first()?;
+    let mut port = choice.cluster_first()?;
+    if arguments.output.notation().is_none() {
+        port = choice.with_flags(port);
+    }
     let query = [("severity", arguments.severity.clone()), ("namespace", arguments.namespace.clone())];
     let reported: Vec<ReportedFinding> = port.request_all("findings", &query)?;
     let shown = reported.iter().filter(|one| !one.repeated);
@@ -23,12 +26,7 @@ pub(super) fn findings(arguments: &args::Findings, settings: &Settings, output: 
             let filters = filter.unwrap_or_default() + &namespace.unwrap_or_default();
             output.say(&format!("no findings{filters} at {}", port.describe()));
         }
-        None => {
-            let flags = choice.flags(Some(&port));
-            let complete =
-                |one: &Finding| Finding { help: one.help.as_ref().map(|help| flags.complete(help)), ..one.clone() };
-            output.print(&findings.iter().map(|one| output.finding(&complete(one)) + "\n").collect::<String>())?;
-        }
+        None => output.print(&findings.iter().map(|one| output.finding(one) + "\n").collect::<String>())?,
     }
     Ok(Outcome::of(&findings))
 }

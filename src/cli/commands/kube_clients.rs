@@ -7,6 +7,7 @@ use std::{env, path::Path};
 
 use anyhow::{Context, Result, bail};
 use kube::{Client, Config, config::Kubeconfig};
+use mcdns_model::check::with_help;
 use mcdns_sources::kubernetes::{
     command_client, host_client,
     kubeconfig::{config, read},
@@ -28,9 +29,9 @@ pub(super) fn kubeconfig(named: Option<&Path>, extra_help: &str) -> Result<Kubec
     match named {
         Some(path) => read(named).with_context(|| format!("the kubeconfig {} cannot be read", path.display())),
         None => read(None).with_context(|| {
-            format!(
-                "no kubeconfig can be read\n  help: name one with --kubeconfig FILE, or set KUBECONFIG as for \
-                 kubectl{extra_help}"
+            with_help(
+                "no kubeconfig can be read",
+                format!("name one with --kubeconfig FILE, or set KUBECONFIG as for kubectl{extra_help}"),
             )
         }),
     }
@@ -40,10 +41,16 @@ pub(super) fn kubeconfig(named: Option<&Path>, extra_help: &str) -> Result<Kubec
 pub(super) fn context<'k>(kubeconfig: &'k Kubeconfig, named: Option<&'k str>, flag: &str) -> Result<&'k str> {
     let current = || kubeconfig.current_context.as_deref().filter(|context| !context.is_empty());
     let Some(context) = named.or_else(current) else {
-        bail!("the kubeconfig has no current context\n  help: name one with {flag}: {}", contexts(kubeconfig));
+        bail!(with_help(
+            "the kubeconfig has no current context",
+            format!("name one with {flag}: {}", contexts(kubeconfig))
+        ));
     };
     if !kubeconfig.contexts.iter().any(|one| one.name == context) {
-        bail!("the kubeconfig has no context `{context}`\n  help: name one with {flag}: {}", contexts(kubeconfig));
+        bail!(with_help(
+            format!("the kubeconfig has no context `{context}`"),
+            format!("name one with {flag}: {}", contexts(kubeconfig))
+        ));
     }
     Ok(context)
 }

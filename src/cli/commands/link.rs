@@ -9,7 +9,11 @@ use mcdns_control::{
     join::MemberEndpoint,
     link::{self, Host, Installation, LinkOptions, Plan, Site, SiteObjects, Step},
 };
-use mcdns_model::{check::OneLine, collections::StableSort as _};
+use mcdns_model::{
+    check::{OneLine, with_help},
+    collections::StableSort as _,
+    command, help,
+};
 use mcdns_sites::Roster;
 use tokio::time::{Instant, sleep};
 
@@ -52,10 +56,10 @@ impl Contexts {
 pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Result<Outcome> {
     ensure!(
         arguments.clusters.is_none() || arguments.agent.len() == 1,
-        "--clusters would let each agent report the clusters of the others\n  help: link one agent at a time"
+        with_help("--clusters would let each agent report the clusters of the others", "link one agent at a time")
     );
     let contexts = Contexts::read(&arguments.hosts, settings)?;
-    let warn = |text: &str| output.say(&format!("{}: {text}", output.paint(Paint::Odd, "warning")));
+    let as_warning = |text: &str| format!("{}: {text}", output.paint(Paint::Odd, "warning"));
     single_thread_runtime()?.block_on(async {
         let mut hosts = Vec::new();
         let mut endpoints = Vec::new();
@@ -64,7 +68,7 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
         {
             let (endpoint, warnings) = MemberEndpoint::for_kind(&contexts.kubeconfig, context, "Site")?;
             for warning in &warnings {
-                warn(warning);
+                output.say(&as_warning(warning));
             }
             hosts.push(contexts.host(Some(context), "CONTEXT")?);
             endpoints.push(endpoint);
@@ -86,7 +90,8 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
         };
         let plan = link::plan(&contexts.namespace, &sites, &options, unix_time())?;
         for agent in &plan.skipped_agents {
-            warn(&format!("{agent} reports only to the earlier servers\n  help: link again, and name it with --agent"));
+            let message = format!("{agent} reports only to the earlier servers");
+            output.advise(&as_warning(&message), "link again, and name it with --agent");
         }
         let mut withdrawals = BTreeSet::new();
         for (host, site) in hosts.iter().zip(&sites) {
@@ -94,17 +99,20 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
                 withdrawals.extend(agent_limits::withdrawals(host, site, &plan, settings).await?);
             } else {
                 for warning in agent_limits::unknown_names(host, site, &options).await? {
-                    warn(&warning);
+                    output.say(&as_warning(&warning));
                 }
             }
         }
         for withdrawal in &withdrawals {
-            warn(withdrawal);
+            output.say(&as_warning(withdrawal));
         }
         ensure!(
             withdrawals.is_empty() || arguments.withdraw,
-            "nothing was changed, because answers could lose addresses\n  help: --clusters and --namespaces replace \
-             the earlier lists, so name all that should stay; if the loss is intended, add --withdraw"
+            with_help(
+                "nothing was changed, because answers could lose addresses",
+                "--clusters and --namespaces replace the earlier lists, so name all that should stay; if the loss is \
+                 intended, add --withdraw"
+            )
         );
         if arguments.dry_run {
             output.print(&describe(&plan, &sites, &contexts.namespace, arguments.output.is_some())?)?;
@@ -122,10 +130,10 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
         progress.finish_and_clear();
         let (expires, missing) = result?;
         if let Some(expires) = expires.filter(|end| *end < jiff::Timestamp::now() + SHORT_TOKEN_LIFE) {
-            warn(&format!(
-                "a token expires at {expires}; mcdns renews it, but after an outage of that length you must link \
-                 again\n  help: --non-expiring-token avoids that"
-            ));
+            let message = format!(
+                "a token expires at {expires}; mcdns renews it, but after an outage of that length you must link again"
+            );
+            output.advise(&as_warning(&message), "--non-expiring-token avoids that");
         }
         for site in &sites {
             output.say(&format!("{} is linked as {}", site.name, role(&plan.sites[&site.name])));
@@ -133,13 +141,13 @@ pub(super) fn link(arguments: &Link, settings: &Settings, output: Output) -> Res
         if missing.is_empty() {
             return Ok(Outcome::Fine);
         }
-        for problem in &missing {
-            warn(&OneLine(problem).to_string());
-        }
-        output.say(
-            "  help: check that the Pods run and reach spec.apiEndpoint of each Site; they keep trying, and `mcdns \
-             sites` shows the result",
+        let warnings: Vec<_> = missing.iter().map(|problem| as_warning(&OneLine(problem).to_string())).collect();
+        let help = help!(
+            "check that the Pods run and reach spec.apiEndpoint of each Site; they keep trying, and {} shows the \
+             result",
+            command!("mcdns sites")
         );
+        output.advise(&warnings.join("\n"), help);
         Ok(Outcome::Findings)
     })
 }
@@ -208,11 +216,14 @@ pub(super) fn coordinator(arguments: &Coordinator, settings: &Settings, output: 
         let host = contexts.host(arguments.context.as_deref(), "--context")?;
         let objects = sites_in_force(&host, settings).await?;
         if !objects.values().any(|site| site.is_server() && site.spec.secret_ref.is_none()) {
-            bail!("context {} is not a linked server\n  help: name one with --context", host.context);
+            bail!(with_help(format!("context {} is not a linked server", host.context), "name one with --context"));
         }
         let servers: Vec<_> = objects.iter().filter(|(_, site)| site.is_server()).map(|(name, _)| &**name).collect();
         if !servers.contains(&name.as_str()) {
-            bail!("{name} is not a linked server\n  help: the servers are {}", servers.join(", "));
+            bail!(with_help(
+                format!("{name} is not a linked server"),
+                format!("the servers are {}", servers.join(", "))
+            ));
         }
         let (_, sites) = live::sites_at(&host.client, &host.namespace, settings).await?;
         host.restore(&objects).await?;

@@ -23,9 +23,11 @@ use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, Setup, Share
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, NamespacedName, Object, ObjectKey,
     Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
-    check::{Finding, FindingCode, OneLine, Reason, Severity},
+    check::{Finding, FindingCode, Help, OneLine, Reason, Severity, with_help},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
+    command,
     discovery::DiscoveryOptions,
+    help,
     report::SiteReport,
     traffic::Drain,
 };
@@ -55,7 +57,10 @@ const PAGE_SIZE: usize = 500;
 const CORDON_TIMEOUT: Duration = Duration::from_secs(5);
 const UNREAD_MEMBERS: &str = "this command does not read members and has no SiteReport, so it knows discovered \
                               names only from their DNSEndpoints";
-const ASK_REPLICA: &str = "ask a replica with `mcdns explain NAME --admin ADDR:PORT`";
+
+fn ask_replica() -> Help {
+    help!("ask a replica with {}", command!("mcdns explain NAME --admin ADDR:PORT"))
+}
 
 /// Whether the user has asked for a host cluster, with a flag or by running mcdns as a kubectl plugin.
 pub(super) fn is_requested(host: &Host) -> bool {
@@ -171,7 +176,7 @@ pub(super) fn explain(
 ) -> Explanation {
     let mut explanation = sites.explain(view, view.explain_from_statuses(name, conditions));
     if explanation.record.is_none() && lacks_report(view.facts(), settings) {
-        explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {ASK_REPLICA}"));
+        explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {}", ask_replica().as_str()));
     }
     explanation
 }
@@ -215,7 +220,7 @@ fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federa
     let resolved = load::resolve_once(&engine)?;
     engine.load(&resolved, Some(now()));
     if lacks_report(engine.facts(), settings) {
-        let note = Finding::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ASK_REPLICA);
+        let note = Finding::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ask_replica());
         diagnostics.push(note.with_severity(Severity::Info));
     }
     // A host cluster may not have a federation yet.
@@ -440,10 +445,10 @@ async fn list_resources(client: &Client, namespace: &str, only: Option<ResourceK
         }
     }
     if installed_kinds == 0 {
-        bail!(
-            "the cluster has none of the federation CRDs\n  help: is this the host cluster? Choose another \
-             context with --context; the CRDs are in deploy/crds"
-        );
+        bail!(with_help(
+            "the cluster has none of the federation CRDs",
+            "is this the host cluster? Choose another context with --context; the CRDs are in deploy/crds"
+        ));
     }
     let mut read = read_objects(&objects)?;
     for Observation { key, object } in &mut read.observations {
@@ -523,15 +528,11 @@ async fn list(
                 notes.push(note.with_severity(Severity::Info));
                 return Ok(None);
             }
-            Err(kube::Error::Api(status)) if status.code == 403 => bail!(
-                "the host does not let you list all {kind} objects: {}\n  help: bind a ClusterRole that may list them",
-                status.message
-            ),
-            Err(error) => {
-                let failure = Failure(error);
-                let context = format!("cannot list the {kind} objects of the host{}", failure.help());
-                return Err(anyhow::Error::from(failure).context(context));
-            }
+            Err(kube::Error::Api(status)) if status.code == 403 => bail!(with_help(
+                format!("the host does not let you list all {kind} objects: {}", status.message),
+                "bind a ClusterRole that may list them"
+            )),
+            Err(error) => return Err(Failure(error)).context(format!("cannot list the {kind} objects of the host")),
             Ok(page) => page,
         };
         if let Value::Array(items) = page["items"].take() {

@@ -10,7 +10,11 @@ use futures::future::try_join_all;
 use hickory_proto::rr::{self, Name, RData};
 use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::collections::{SortedMap, StableSort as _};
+use mcdns_model::{
+    check::with_help,
+    collections::{SortedMap, StableSort as _},
+    command, help,
+};
 use mcdns_serve::Service;
 
 use super::{Outcome, dns_client, live, single_thread_runtime};
@@ -151,8 +155,16 @@ impl Lookup {
                 && answers.iter().all(|(_, response, _)| response.status == "NXDOMAIN")
             {
                 outcome = Outcome::Findings;
-                output.say(&format!("the Domain of {zone} has no nameServer, so the public servers were asked, which may not have its \
-                     names\n  help: for a private zone, name its server with --server; `mcdns explain {name}` asks mcdns"));
+                output.advise(
+                    &format!(
+                        "the Domain of {zone} has no nameServer, so the public servers were asked, which may not have \
+                         its names"
+                    ),
+                    help!(
+                        "for a private zone, name its server with --server; {} asks mcdns",
+                        command!("mcdns explain {}", name)
+                    ),
+                );
             }
             lines.extend(short_lines(&answers));
             rows.extend(answers.iter().flat_map(|(server, response, elapsed)| {
@@ -242,12 +254,12 @@ async fn query(client: Option<Ipv4Addr>, server: SocketAddr, name: &Name, record
 /// The addresses of all servers of the zone that a name is in, found with the system's resolver.
 async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
     let help = "name a server with --server ADDR:PORT (the demo listens on 127.0.0.1:5300)";
-    let resolver = dns_client::system_resolver()
-        .with_context(|| format!("no resolver is configured on this machine\n  help: {help}"))?;
+    let resolver =
+        dns_client::system_resolver().with_context(|| with_help("no resolver is configured on this machine", help))?;
     let mut apex = name.clone();
     let names = loop {
         let found = dns_client::resolve_name_servers(resolver, &apex).await;
-        let found = found.with_context(|| format!("the servers of {name} cannot be found\n  help: {help}"))?;
+        let found = found.with_context(|| with_help(format!("the servers of {name} cannot be found"), help))?;
         let targets: Vec<Name> = found
             .into_iter()
             .filter_map(|data| match data {
@@ -259,7 +271,7 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
             break targets;
         }
         if apex.is_root() {
-            bail!("the servers of {name} cannot be found\n  help: {help}");
+            bail!(with_help(format!("the servers of {name} cannot be found"), help));
         }
         apex = apex.base_name();
     };
@@ -272,13 +284,13 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
     servers.stable_sort();
     servers.dedup();
     if servers.is_empty() {
-        bail!("no server of {apex} has an address\n  help: {help}");
+        bail!(with_help(format!("no server of {apex} has an address"), help));
     }
     let servers = servers.into_iter().map(|server| (server.to_string(), server)).collect();
     let servers: Vec<SocketAddr> =
         dns_client::reachable(servers, output).into_iter().map(|(_, server)| server).collect();
     if servers.is_empty() {
-        bail!("this machine has no route to any server of {apex}\n  help: {help}");
+        bail!(with_help(format!("this machine has no route to any server of {apex}"), help));
     }
     Ok(servers)
 }

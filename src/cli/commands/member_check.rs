@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use anyhow::{Error, Result, ensure};
 use mcdns_engine::CheckState;
-use mcdns_model::{ObjectKey, Resource, steering::Target, traffic::CheckUrl};
+use mcdns_model::{ObjectKey, Resource, command, help, steering::Target, traffic::CheckUrl};
 use mcdns_sources::{hosts::HostsFile, inputs::hosts_file, resolver::Resolver};
 
 use super::single_thread_runtime;
@@ -25,11 +25,16 @@ pub(super) fn paint_state(state: CheckState, output: Output) -> String {
 /// Tries the URL once. A failure is only a warning, because the servers may reach a URL that this machine cannot.
 pub(super) fn warn_unless_passing(url: &str, settings: &Settings, output: Output) {
     if let Err(error) = attempt(url, settings) {
-        output.say(&format!(
-            "{}: the check {url} is set, but does not pass from this machine: {error:#}\n  help: it needs a status \
-             from 200 to 299; `mcdns status` shows whether it passes at the servers",
-            output.paint(Paint::Odd, "warning"),
-        ));
+        output.advise(
+            &format!(
+                "{}: the check {url} is set, but does not pass from this machine: {error:#}",
+                output.paint(Paint::Odd, "warning")
+            ),
+            help!(
+                "it needs a status from 200 to 299; {} shows whether it passes at the servers",
+                command!("mcdns status")
+            ),
+        );
     }
 }
 

@@ -13,13 +13,17 @@ use mcdns_control::{
     member_events::allows_events,
     unjoin::{self, UnjoinRequest},
 };
-use mcdns_model::{check::OneLine, collections::CollectBTree as _};
+use mcdns_model::{
+    check::{OneLine, with_help},
+    collections::CollectBTree as _,
+    command, help,
+};
 use mcdns_sources::objects::{Rights, enabled_sources};
 
 use super::{Outcome, kube_clients, member_check, single_thread_runtime};
 use crate::{
     args::{Join, TwoClusters, Unjoin},
-    output::{Output, Paint, plural, quote},
+    output::{Output, Paint, plural},
     settings::Settings,
 };
 
@@ -84,41 +88,49 @@ pub(super) fn join(arguments: &Join, settings: &Settings, output: Output) -> Res
         member_check::warn_unless_passing(url, settings, output);
     }
     if let Some(why) = &joined.unanswered {
-        output.say(&format!(
-            "{}: {} has joined, but did not answer with its new token within {} s: {why}\n  help: {}",
-            output.paint(Paint::Odd, "warning"),
-            request.member,
-            arguments.timeout.as_secs(),
+        output.advise(
+            &format!(
+                "{}: {} has joined, but did not answer with its new token within {} s: {why}",
+                output.paint(Paint::Odd, "warning"),
+                request.member,
+                arguments.timeout.as_secs()
+            ),
             unanswered_help(&request, is_token_refused),
-        ));
+        );
         return Ok(Outcome::Findings);
     }
     if !joined.missing.is_empty() {
-        output.say(&format!(
-            "{}: {} has joined, but its token lacks {}: {}\n  help: something in the member restricts its ClusterRole \
-             (an authorisation webhook, for instance); check again with the same command",
-            output.paint(Paint::Odd, "warning"),
-            request.member,
-            plural(joined.missing.len(), "permission"),
-            joined.missing.join(", "),
-        ));
+        output.advise(
+            &format!(
+                "{}: {} has joined, but its token lacks {}: {}",
+                output.paint(Paint::Odd, "warning"),
+                request.member,
+                plural(joined.missing.len(), "permission"),
+                joined.missing.join(", ")
+            ),
+            "something in the member restricts its ClusterRole (an authorisation webhook, for instance); check again \
+             with the same command",
+        );
         return Ok(Outcome::Findings);
     }
     if let Some(binding) = &joined.excess {
-        output.say(&format!(
-            "{}: the token of {} has more than read access through ClusterRoleBinding {binding} of \
-             kubefedctl\n  help: if KubeFed no longer writes there: kubectl --context {member_context} delete \
-             clusterrolebinding {binding}",
-            output.paint(Paint::Odd, "warning"),
-            request.member,
-        ));
+        output.advise(
+            &format!(
+                "{}: the token of {} has more than read access through ClusterRoleBinding {binding} of kubefedctl",
+                output.paint(Paint::Odd, "warning"),
+                request.member
+            ),
+            help!(
+                "if KubeFed no longer writes there: {}",
+                command!("kubectl --context {} delete clusterrolebinding {}", member_context, binding)
+            ),
+        );
     }
     if joined.is_cordoned {
         let member = &request.member;
         output.say(&format!(
-            "{member} is cordoned, so it is excluded from DNS answers; to undo that, run `mcdns uncordon {member} \
-             --context {}`",
-            quote(host_context)
+            "{member} is cordoned, so it is excluded from DNS answers; to undo that, run {}",
+            command!("mcdns uncordon {} --context {}", member, host_context)
         ));
     }
     output.say(&format!("{} has joined: {}", request.member, summary(&credential, &joined.expires)));
@@ -179,16 +191,20 @@ fn summary(credential: &Credential, expires: &str) -> String {
         Credential::Iam { cluster, role, .. } => {
             let principal = role.as_deref().unwrap_or("ROLE_OF_MCDNS");
             let setting = if role.is_some() { ", and list the role in sources.eks.roles" } else { "" };
+            let command =
+                command!("aws eks create-access-entry --cluster-name {} --principal-arn {}", cluster, principal);
+            let command = command.with_arguments(["--kubernetes-groups", IAM_GROUP]);
+            let help = help!("map the role to the group {IAM_GROUP} once{setting}: {}", command);
             return format!(
-                "IAM authentication, which this command cannot verify; check it with `mcdns clusters`\n  help: map the \
-                 role to the group {IAM_GROUP} once{setting}: aws eks create-access-entry --cluster-name {cluster} \
-                 --principal-arn {principal} --kubernetes-groups {IAM_GROUP}"
+                "IAM authentication, which this command cannot verify; check it with {}{}",
+                command!("mcdns clusters"),
+                help.line()
             );
         }
         Credential::TokenFile { user } => {
             return format!(
-                "mcdns presents a token file as the user {user}, which this command cannot verify; check it with \
-                 `mcdns clusters`"
+                "mcdns presents a token file as the user {user}, which this command cannot verify; check it with {}",
+                command!("mcdns clusters")
             );
         }
         Credential::NonExpiringToken => "the token does not expire".to_owned(),
@@ -243,8 +259,8 @@ pub(super) fn unjoin(arguments: &Unjoin, settings: &Settings, output: Output) ->
         output.say(&format!("left behind: {left}"));
     }
     for drain in drains.iter().filter(|drain| drain.spec.as_ref().is_ok_and(|spec| *spec.cluster == arguments.name)) {
-        let command = format!("mcdns undrain {} --context {}", request.member, quote(host_context));
-        output.say(&format!("left behind: Drain {}; to remove it, run `{command}`", OneLine(&drain.name)));
+        let command = command!("mcdns undrain {} --context {}", request.member, host_context);
+        output.say(&format!("left behind: Drain {}; to remove it, run {command}", OneLine(&drain.name)));
     }
     output.say(&if unjoined.was_member {
         format!("{} is no longer a member", request.member)
@@ -280,10 +296,10 @@ fn context_by_server<'k>(
             output.say(&format!("using context {context}, which has the server of {member}"));
             Ok(Some(context))
         }
-        _ => bail!(
-            "several contexts have the server of {member}\n  help: name one with --cluster-context: {}",
-            found.join(", ")
-        ),
+        _ => bail!(with_help(
+            format!("several contexts have the server of {member}"),
+            format!("name one with --cluster-context: {}", found.join(", "))
+        )),
     }
 }
 

@@ -4,8 +4,9 @@ use anyhow::Result;
 use mcdns_api::traffic::{format_time, parse_time};
 use mcdns_model::{
     Timestamp,
-    check::OneLine,
+    check::{Command, ErrorWithHelp, OneLine, with_help},
     collections::SortedSet,
+    command, help,
     traffic::failback::{PIN_UNCONFIRMED, PinRequest},
 };
 use mcdns_runtime::now;
@@ -25,9 +26,9 @@ pub(super) fn pin(arguments: &Pin, settings: &Settings, output: Output) -> Resul
     single_thread_runtime()?.block_on(async {
         let policy = PolicyClient::connect(policy, namespace.clone(), host, settings, output).await?;
         let state = policy.read().await?;
-        let arguments = format!("{} -n {}", policy.name, policy.namespace);
-        if let Some(refusal) = state.obstacle().or_else(|| refusal(&state, to, &arguments)) {
-            output.say(&policy.flags.complete(&format!("{} was not changed, because {refusal}", policy.title)));
+        let failback = command!("mcdns failback {} -n {}", policy.name, policy.namespace);
+        if let Some(refusal) = state.obstacle().or_else(|| refusal(&state, to, failback)) {
+            policy.advise(output, &format!("{} was not changed, because {refusal}", policy.title), &refusal.help);
             return Ok(Outcome::Findings);
         }
         let workloads: SortedSet<_> =
@@ -48,13 +49,17 @@ pub(super) fn pin(arguments: &Pin, settings: &Settings, output: Output) -> Resul
     })
 }
 
-/// Says why a cluster cannot be pinned, and what to do. `policy` has the arguments that name the policy.
-fn refusal(PolicyState { failover, status, .. }: &PolicyState, cluster: &str, policy: &str) -> Option<String> {
+/// Says why a cluster cannot be pinned, and what to do. `failback` ends the pins of the policy.
+fn refusal(
+    PolicyState { failover, status, .. }: &PolicyState,
+    cluster: &str,
+    failback: Command,
+) -> Option<ErrorWithHelp> {
     if failover.failback.as_deref() != Some("Manual") {
-        return Some(
-            "its failback is automatic\n  help: set spec.failover.failback to Manual, or use `mcdns drain CLUSTER`"
-                .to_owned(),
-        );
+        return Some(with_help(
+            "its failback is automatic",
+            help!("set spec.failover.failback to Manual, or use {}", command!("mcdns drain CLUSTER")),
+        ));
     }
     // Until a leader has written the status, only the clusters that the tiers name are known.
     let named = || failover.tiers.iter().skip(1).flat_map(|tier| tier.clusters.clone()).collect();
@@ -67,8 +72,9 @@ fn refusal(PolicyState { failover, status, .. }: &PolicyState, cluster: &str, po
     } else {
         format!("choose one of: {}", OneLine(&standbys.join(", ")))
     };
-    Some(format!(
-        "{cluster} is in the first tier, or lacks a workload\n  help: {choice}; `mcdns failback {policy}` returns to the first tier"
+    Some(with_help(
+        format!("{cluster} is in the first tier, or lacks a workload"),
+        help!("{choice}; {} returns to the first tier", failback),
     ))
 }
 
@@ -90,10 +96,14 @@ async fn await_pin(policy: &PolicyClient, request: &PinRequest, output: Output) 
         }
         sleep(POLL).await;
     }
-    output.say(&policy.flags.complete(
-        "spec.failover.pin is written, but the status does not have the pin\n  help: `mcdns status` shows whether a \
-         leader runs and accepts the policy; if it shows a newer pin, run this command again",
-    ));
+    policy.advise(
+        output,
+        "spec.failover.pin is written, but the status does not have the pin",
+        &help!(
+            "{} shows whether a leader runs and accepts the policy; if it shows a newer pin, run this command again",
+            command!("mcdns status")
+        ),
+    );
     Ok(Outcome::Findings)
 }
 
@@ -102,11 +112,12 @@ fn reach(state: &PolicyState) -> String {
     let Some(unconfirmed) = state.true_condition(PIN_UNCONFIRMED) else {
         return "clients follow within the TTL".to_owned();
     };
-    format!(
-        "{}\n  help: while such a site runs, its name servers and publishers may lead to an earlier tier, so stop the \
-         old primary before you promote the standby; `mcdns status` warns until every site has the pin",
-        OneLine(unconfirmed)
-    )
+    let help = help!(
+        "while such a site runs, its name servers and publishers may lead to an earlier tier, so stop the old primary \
+         before you promote the standby; {} warns until every site has the pin",
+        command!("mcdns status")
+    );
+    format!("{}{}", OneLine(unconfirmed), help.line())
 }
 
 #[cfg(test)]
@@ -126,7 +137,9 @@ mod tests {
 
     #[test]
     fn only_a_standby_of_a_manual_policy_can_be_pinned() {
-        let accepts = |failback, status, cluster| refusal(&policy(failback, status), cluster, "db").is_none();
+        let accepts = |failback, status, cluster| {
+            refusal(&policy(failback, status), cluster, command!("mcdns failback db")).is_none()
+        };
         assert!(accepts("Manual", json!({}), "tokyo"));
         assert!(accepts("Manual", json!({"standbys": ["paris"]}), "paris"));
         assert!(!accepts("Manual", json!({"standbys": []}), "tokyo"));

@@ -5,7 +5,11 @@ use std::sync::Arc;
 use anyhow::{Result, bail};
 use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, render_plans};
-use mcdns_model::{Timestamp, check::Severity, collections::SortedSet};
+use mcdns_model::{
+    Timestamp,
+    check::{Severity, with_help},
+    collections::SortedSet,
+};
 use mcdns_publish::{EngineSource, PublishedZone, RatedLimitation, WithEngine, delegation::written_zones};
 use tokio::sync::watch;
 
@@ -46,11 +50,11 @@ pub(super) fn plan(arguments: &args::Plan, settings: &Settings, output: Output) 
 fn from_directory(loaded: load::Federation, arguments: &args::Plan, settings: &Settings) -> Result<PlanAnswer> {
     let (destinations, _) = destinations(settings);
     let Some(manager) = &settings.publish.value.manager else {
-        bail!("nothing is published\n  help: set publish.manager and publish.to in the settings");
+        bail!(with_help("nothing is published", "set publish.manager and publish.to in the settings"));
     };
     let names: Vec<&str> = destinations.iter().map(|one| one.publisher.name()).collect();
     if let Some(to) = arguments.to.as_deref().filter(|to| !names.contains(to)) {
-        bail!("there is no publisher {to}\n  help: the publishers are {}", names.join(", "));
+        bail!(with_help(format!("there is no publisher {to}"), format!("the publishers are {}", names.join(", "))));
     }
     let engine = loaded.engine;
     let views = publisher_views(settings);

@@ -8,6 +8,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use kube::client::Body;
+use mcdns_admin::COMMAND_FLAGS_HEADER;
 use mcdns_control::replicas::{Replica, ReplicaError};
 use mcdns_sources::listener::browser;
 use tokio::io::DuplexStream;
@@ -43,8 +44,11 @@ async fn relay(client: kube::Client, prefix: String, request: Request<Incoming>)
     if request.method() != Method::GET || request.uri().path().contains("..") {
         return Ok(refusal(StatusCode::FORBIDDEN, "you may only read; actions need the right pods/portforward"));
     }
-    let (mut parts, body) =
-        client.send(Request::get(format!("{prefix}{path}")).body(Body::empty())?).await?.into_parts();
+    let mut relayed = Request::get(format!("{prefix}{path}"));
+    if let Some(flags) = request.headers().get(COMMAND_FLAGS_HEADER) {
+        relayed = relayed.header(COMMAND_FLAGS_HEADER, flags);
+    }
+    let (mut parts, body) = client.send(relayed.body(Body::empty())?).await?.into_parts();
     // The API server adds the prefix to redirects, and to the links in pages.
     if let Some(location) = parts.headers.get_mut(header::LOCATION) {
         *location = HeaderValue::from_str(&location.to_str()?.replace(&prefix, ""))?;

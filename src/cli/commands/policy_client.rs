@@ -11,15 +11,15 @@ use kube::{
 };
 use mcdns_api::policy::{FailoverSpec, LastValid, PinStatus, PolicyStatus};
 use mcdns_control::join::Failure;
-use mcdns_model::{check::OneLine, traffic::failback::PinEffect};
+use mcdns_model::{
+    check::{CommandFlags, ErrorWithHelp, Help, OneLine, with_help},
+    traffic::failback::PinEffect,
+};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::{
-    kube_clients,
-    server_choice::{Flags, ServerChoice},
-};
+use super::{kube_clients, server_choice::ServerChoice};
 use crate::{args::Host, output::Output, settings::Settings};
 
 /// Field manager of `spec.failover.pin` and `spec.failover.resume`.
@@ -38,7 +38,7 @@ pub(super) struct PolicyClient {
     /// `TrafficPolicy namespace/name`.
     pub(super) title: String,
     /// The flags that make a suggested command reach the same host.
-    pub(super) flags: Flags,
+    flags: CommandFlags,
 }
 
 /// The parts of a TrafficPolicy that concern its pins.
@@ -70,10 +70,11 @@ impl PolicyState {
     }
 
     /// Says why no edit can take effect, and what to do. It would instead take effect with the correction.
-    pub(super) fn obstacle(&self) -> Option<String> {
+    pub(super) fn obstacle(&self) -> Option<ErrorWithHelp> {
         let why = OneLine(self.refused_edit.as_deref()?);
-        Some(format!(
-            "its last edit is refused: {why}\n  help: correct or revert that edit, and run this command again"
+        Some(with_help(
+            format!("its last edit is refused: {why}"),
+            "correct or revert that edit, and run this command again",
         ))
     }
 }
@@ -88,7 +89,7 @@ impl PolicyClient {
     ) -> Result<Self> {
         let (namespace, name) = match (name.split_once('/'), namespace) {
             (Some((written, _)), Some(flag)) if written != flag => {
-                bail!("{name} is not in namespace {flag}\n  help: leave out --namespace")
+                bail!(with_help(format!("{name} is not in namespace {flag}"), "leave out --namespace"))
             }
             (Some((written, name)), _) => (Some(written.to_owned()), name),
             (None, flag) => (flag, name),
@@ -141,7 +142,10 @@ impl PolicyClient {
         let written = self.api.patch(&self.name, &params, &Patch::Merge(&patch)).await;
         let written = written.map_err(|error| self.explain("edit", error))?;
         if written.data["spec"]["failover"][field].is_null() {
-            bail!("the API server has dropped spec.failover.{field}\n  help: apply the current CRDs of mcdns");
+            bail!(with_help(
+                format!("the API server has dropped spec.failover.{field}"),
+                "apply the current CRDs of mcdns"
+            ));
         }
         Ok(())
     }
@@ -149,11 +153,17 @@ impl PolicyClient {
     fn explain(&self, verb: &str, error: kube::Error) -> anyhow::Error {
         let code = if let kube::Error::Api(status) = &error { status.code } else { 0 };
         let failure = Failure(error);
+        let message = format!("cannot {verb} {}", self.title);
         let help = match code {
-            403 => "\n  help: ask for the rights to get and patch this policy",
-            404 => "\n  help: check -n; if the policy was created at a linked site, name that site with --context",
-            _ => failure.help(),
+            403 => "ask for the rights to get and patch this policy",
+            404 => "check -n; if the policy was created at a linked site, name that site with --context",
+            _ => return anyhow!(failure).context(message),
         };
-        anyhow!("cannot {verb} {}: {failure}{help}", self.title)
+        with_help(format!("{message}: {failure}"), help).into()
+    }
+
+    /// Writes a message, and its help with the flags that lead to this host.
+    pub(super) fn advise(&self, output: Output, message: &str, help: &Help) {
+        output.advise(message, help.with_flags(&self.flags));
     }
 }

@@ -18,7 +18,10 @@ use mcdns_sources::{
 };
 
 use super::{kube_clients, run, single_thread_runtime};
-use crate::{output::format_error, settings::Settings};
+use crate::{
+    output::{error_helps, error_message},
+    settings::Settings,
+};
 
 const STATE_DIR_HELP: &str = "set stateDir; if the server gets --state-dir, give this command MCDNS_STATE_DIR";
 
@@ -62,10 +65,10 @@ pub(super) fn check(settings: &Settings) -> Preflight {
 
 /// Converts an error with which `run` would exit.
 fn error_finding(error: &Error) -> Finding {
-    let text = format_error(error);
-    let (message, help) =
-        text.split_once("\n  help: ").unwrap_or((&text, "correct the setting, or the file that it names"));
-    Finding::new(FindingCode::RefusedSetting, message).help(help)
+    let mut helps = error_helps(error).into_iter();
+    let mut help = helps.next().unwrap_or_else(|| "correct the setting, or the file that it names".into());
+    helps.for_each(|more| help.push_clause(more));
+    Finding::new(FindingCode::RefusedSetting, error_message(error)).help(help)
 }
 
 fn warning(message: impl Into<String>) -> Finding {

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use kube::ResourceExt as _;
-use mcdns_model::check::OneLine;
+use mcdns_model::check::{OneLine, with_help};
 
 use super::{Outcome, kube_clients, single_thread_runtime};
 use crate::{args, output::Output, settings::Settings};
@@ -17,7 +17,7 @@ pub(super) fn print(arguments: &args::Settings, settings: &Settings, output: Out
     }
     ensure!(
         server.state_dir.is_none() && server.listening.listen.is_empty() && server.listening.admin.is_none(),
-        "--listen, --admin and --state-dir do not apply to installed settings\n  help: leave them out"
+        with_help("--listen, --admin and --state-dir do not apply to installed settings", "leave them out")
     );
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let maps = single_thread_runtime()?.block_on(async {
@@ -32,8 +32,10 @@ pub(super) fn print(arguments: &args::Settings, settings: &Settings, output: Out
     }
     ensure!(
         !tables.is_empty(),
-        "no ConfigMap that you can list has settings of mcdns\n  help: choose the host cluster with --context, and its \
-         system namespace with --kubefed-namespace"
+        with_help(
+            "no ConfigMap that you can list has settings of mcdns",
+            "choose the host cluster with --context, and its system namespace with --kubefed-namespace"
+        )
     );
     for line in tables.join("\n").lines() {
         output.print(&format!("{}\n", OneLine(line)))?;

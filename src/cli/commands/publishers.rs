@@ -257,7 +257,7 @@ fn provider_finding(section: &ProviderSection, SettingError { key, message, help
     let (line, column) = place.copied().unwrap_or((section.line, 0));
     let field = if key.is_empty() { section.path.clone() } else { format!("{}.{key}", section.path) };
     let mut finding = Finding::new(FindingCode::RefusedSetting, message).at(&section.file, line, column).field(field);
-    finding.help.clone_from(help);
+    finding.help = help.as_ref().map(Into::into);
     finding
 }
 

@@ -6,7 +6,7 @@ use mcdns_answer::master;
 use mcdns_control::desired::host_objects;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::ServedView;
-use mcdns_model::collections::StableSort as _;
+use mcdns_model::{check::with_help, collections::StableSort as _};
 
 use super::{Outcome, live, load, report_ignored};
 use crate::{
@@ -47,7 +47,7 @@ fn zones(view: &ServedView<'_>, wanted: &[OwnerName]) -> Result<String> {
     for apex in wanted {
         if !served.iter().any(|zone| zone.apex() == apex) {
             let all: Vec<String> = served.iter().map(|zone| zone.apex().to_string()).collect();
-            bail!("there is no zone {apex}\n  help: the zones are {}", all.join(", "));
+            bail!(with_help(format!("there is no zone {apex}"), format!("the zones are {}", all.join(", "))));
         }
     }
     let mut text = view.view().map(|view| format!("; view {}\n", view.name)).unwrap_or_default();

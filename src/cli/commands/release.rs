@@ -3,7 +3,7 @@
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::release::{Hold, ReleaseResponse};
-use mcdns_model::check::OneLine;
+use mcdns_model::{check::OneLine, command};
 
 use super::{
     Outcome,
@@ -20,7 +20,8 @@ pub(super) fn release(arguments: &Release, settings: &Settings, output: Output) 
     let choice = ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output };
     if arguments.word.is_empty() {
         let port = choice.local_first()?;
-        let help = choice.flags(Some(&port)).complete("to release one: `mcdns release CHECKSUM`").replace('`', "");
+        let command = command!("mcdns release CHECKSUM").with_flags(&choice.flags(Some(&port)));
+        let help = format!("to release one: {}", command.line());
         let holds: Vec<Hold> = port.request(Method::GET, "holds", &[], SHORT_TIMEOUT)?;
         output.print(&render(&holds))?;
         output.say(if holds.is_empty() { "nothing is held" } else { &help });

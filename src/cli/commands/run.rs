@@ -12,6 +12,7 @@ use mcdns_admin::{probe_metrics::collect_probes, webhook_metrics::collect_webhoo
 use mcdns_engine::DeletionGuard;
 use mcdns_model::{
     RecordId, ResourceKind,
+    check::with_help,
     collections::{CollectBTree as _, StableSort as _},
 };
 use mcdns_probe::Prober;
@@ -223,8 +224,10 @@ pub(super) fn uses_kubernetes(settings: &Settings, has_host: bool) -> Result<boo
     let kubernetes = settings.kubernetes.enabled.value.unwrap_or(by_default);
     ensure!(
         kubernetes || has_directory || has_skydns || settings.webhook.is_on() || !settings.zones.is_empty(),
-        "sources.kubernetes.enabled is false and there is no other source\n  \
-         help: set sources.directory, sources.skydns, webhook.zones or serve.zones"
+        with_help(
+            "sources.kubernetes.enabled is false and there is no other source",
+            "set sources.directory, sources.skydns, webhook.zones or serve.zones"
+        )
     );
     Ok(kubernetes)
 }

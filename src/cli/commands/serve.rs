@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};
+use mcdns_model::check::with_help;
 use mcdns_runtime::{ChangeLog, DnsServer, State};
 use mcdns_sources::inputs::ZoneSource;
 
@@ -16,10 +17,10 @@ use crate::{output::Output, settings::Settings};
 /// Serves until a signal ends it.
 pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> Result<Outcome> {
     if let Some(apex) = settings.updates.keys().next() {
-        bail!(
-            "{apex} has update in serve.zones, but `mcdns serve` answers from master files as they are\n  \
-             help: use `mcdns run`, with the file in serve.zones[].file"
-        );
+        bail!(with_help(
+            format!("{apex} has update in serve.zones, but `mcdns serve` answers from master files as they are"),
+            "use `mcdns run`, with the file in serve.zones[].file"
+        ));
     }
     let mut builder = Builder::new(settings)?;
     let progress = output.progress("reading master files");

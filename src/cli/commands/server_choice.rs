@@ -3,17 +3,14 @@
 //! Flags take precedence. Without them, a read-only command tries its preferred server (the local one, or a replica in
 //! the current context) and falls back to the other. A command that changes something never falls back.
 
-use std::cell::RefCell;
-
 use anyhow::Result;
-use clap::{Command, CommandFactory as _};
-use mcdns_admin::advice;
 use mcdns_config::Settings;
+use mcdns_model::check::CommandFlags;
 
 use super::{admin_port::AdminPort, kube_clients, live};
 use crate::{
-    args::{Host, ServerFlags, command_line::CommandLine},
-    output::{Output, quote},
+    args::{Host, ServerFlags},
+    output::Output,
 };
 
 /// The flags and settings that select the server.
@@ -102,10 +99,7 @@ impl<'a> ServerChoice<'a> {
 
     /// Prints why the current context could not be used.
     pub(super) fn note_skipped(self, error: &anyhow::Error) {
-        self.output.say(&format!(
-            "note: the current context cannot be asked: {}",
-            error.to_string().lines().next().unwrap_or_default()
-        ));
+        self.output.say(&format!("note: the current context cannot be asked: {error}"));
     }
 
     /// Returns the server at the admin address of the settings, unless another program has that port.
@@ -135,126 +129,21 @@ impl<'a> ServerChoice<'a> {
 
     /// Returns the flags that make another command reach the same server. Without a `port`, they select the host
     /// cluster.
-    pub(super) fn flags(self, port: Option<&AdminPort>) -> Flags {
-        if let Some(port) = port.filter(|port| !port.is_in_cluster()) {
-            return Flags(vec![(
-                "--admin",
-                port.describe().trim_start_matches("http://").trim_end_matches('/').to_owned(),
-            )]);
+    pub(super) fn flags(self, port: Option<&AdminPort>) -> CommandFlags {
+        if let Some(address) = port.and_then(AdminPort::address) {
+            return CommandFlags { admin: Some(address), ..CommandFlags::default() };
         }
-        let flags = [
-            ("--kubeconfig", self.host.kubeconfig.as_ref().map(|path| path.display().to_string())),
-            ("--context", kube_clients::context_name(self.host, self.settings)),
-            ("--kubefed-namespace", self.host.kubefed_namespace.clone()),
-        ];
-        Flags(flags.into_iter().filter_map(|(flag, value)| Some((flag, value?))).collect())
-    }
-}
-
-thread_local! {
-    /// Building the parser costs far more than using it, and a command may print thousands of findings.
-    static PARSER: RefCell<Command> = RefCell::new(CommandLine::command());
-}
-
-/// Flags with their values.
-pub(super) struct Flags(Vec<(&'static str, String)>);
-
-impl Flags {
-    /// Appends the flags to each `mcdns`, kubectl or Helm command in backticks that accepts them, so that a user who
-    /// copies the command reaches the same server.
-    pub(super) fn complete(&self, help: &str) -> String {
-        let complete = |text: &str| {
-            if text.starts_with("helm upgrade ") {
-                return self.complete_helm(text);
-            }
-            if text.starts_with("kubectl ") {
-                return self.complete_any_kubectl(text);
-            }
-            match text.strip_prefix("mcdns ") {
-                Some(arguments) => format!("mcdns {}", self.complete_own(arguments)),
-                None => text.to_owned(),
-            }
-        };
-        help.split('`').map(complete).collect::<Vec<_>>().join("`")
-    }
-
-    fn complete_own(&self, arguments: &str) -> String {
-        if let Some((_, address)) = self.0.iter().find(|(flag, _)| *flag == "--admin") {
-            return advice::with_address(arguments, &quote(address));
-        }
-        if arguments.contains("CONTEXT") || arguments.contains(advice::ONE_SERVER) {
-            return arguments.to_owned();
-        }
-        let accepts = |flag: &str, value: &str| {
-            let words = ["mcdns"].into_iter().chain(arguments.split(' ')).chain([flag, value]);
-            PARSER.with_borrow_mut(|parser| parser.try_get_matches_from_mut(words).is_ok())
-        };
-        self.0.iter().filter(|(flag, value)| accepts(flag, value)).fold(arguments.to_owned(), append)
-    }
-
-    /// A command with a context is for a member, and any other with a namespace is for the host. The rest only name a
-    /// subcommand.
-    fn complete_any_kubectl(&self, command: &str) -> String {
-        let has = |flags: &[&str]| command.split(' ').any(|word| flags.contains(&word));
-        let missing: &[&str] = if has(&["--context"]) {
-            &["--kubeconfig"]
-        } else if has(&["-n", "--namespace"]) {
-            &["--kubeconfig", "--context"]
-        } else {
-            &[]
-        };
-        self.0.iter().filter(|(flag, _)| missing.contains(flag)).fold(command.to_owned(), append)
-    }
-
-    fn complete_helm(&self, command: &str) -> String {
-        self.0.iter().fold(command.to_owned(), |command, flag| match flag.0 {
-            "--kubeconfig" => append(command, flag),
-            "--context" => append(command, &("--kube-context", flag.1.clone())),
-            _ => command,
-        })
-    }
-
-    /// Like [`Flags::complete`], for a text that ends with a `kubectl` command for the host.
-    pub(super) fn complete_kubectl(&self, help: &str) -> String {
-        let flags = self.0.iter().filter(|(flag, _)| ["--kubeconfig", "--context"].contains(flag));
-        help.replace("`kubectl", &flags.fold("`kubectl".to_owned(), append))
-    }
-}
-
-fn append(command: String, (flag, value): &(&str, String)) -> String {
-    command + " " + flag + " " + &quote(value)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_kubectl_command_reaches_the_cluster_that_it_is_for() {
-        let flags = Flags(vec![("--kubeconfig", "k".to_owned()), ("--context", "host".to_owned())]);
-        for (command, added) in [
-            ("kubectl describe kubefedcluster a -n b", " --kubeconfig k --context host"),
-            ("kubectl --context ohio -n shop label", " --kubeconfig k"),
-            ("kubectl describe", ""),
-            ("mcdns uncordon a --admin ADDR:PORT", ""),
-        ] {
-            assert_eq!(flags.complete(&format!("run `{command}`")), format!("run `{command}{added}`"));
+        CommandFlags {
+            admin: None,
+            kubeconfig: self.host.kubeconfig.as_ref().map(|path| path.display().to_string()),
+            context: kube_clients::context_name(self.host, self.settings),
+            namespace: self.host.kubefed_namespace.clone(),
         }
     }
 
-    #[test]
-    fn only_advice_for_one_server_changes_it_through_its_admin_port() {
-        let flags = Flags(vec![("--admin", "127.0.0.1:9".to_owned())]);
-        for command in ["`mcdns cordon a`", "`mcdns uncordon a`", "`mcdns undrain a`"] {
-            assert_eq!(flags.complete(command), command);
-        }
-        assert_eq!(flags.complete("`mcdns undrain a --admin ADDR:PORT`"), "`mcdns undrain a --admin 127.0.0.1:9`");
-    }
-
-    #[test]
-    fn a_helm_command_reaches_the_same_host() {
-        let flags = Flags(vec![("--context", "ohio".to_owned()), ("--kubefed-namespace", "dns".to_owned())]);
-        assert_eq!(flags.complete("run `helm upgrade a b`"), "run `helm upgrade a b --kube-context ohio`");
-        assert_eq!(flags.complete("use `helm upgrade`"), "use `helm upgrade`");
+    /// Makes the server add [`ServerChoice::flags`] to the commands in its advice.
+    pub(super) fn with_flags(self, port: AdminPort) -> AdminPort {
+        let flags = self.flags(Some(&port));
+        port.with_flags(flags)
     }
 }

@@ -8,7 +8,7 @@ use mcdns_admin::{Topology, describe_estimates};
 use mcdns_engine::{
     Engine, ReadinessTimes, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival,
 };
-use mcdns_model::{ClusterName, check::OneLine};
+use mcdns_model::{ClusterName, check::OneLine, command, help};
 use mcdns_sites::Sites;
 
 use super::{
@@ -133,28 +133,34 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
         output.say(&OneLine(&check.sentence()).to_string());
     }
     for warning in simulation.unchecked_warnings() {
-        output.say(&format!("warning: {}\n  help: {}", OneLine(&warning.message), OneLine(&warning.help)));
+        output.advise(&format!("warning: {}", OneLine(&warning.message)), warning.help);
     }
     if !simulation.unresolved_hosts.is_empty() {
-        output.say(&format!(
-            "warning: the result is incomplete, because these load balancers do not resolve: {}\n  \
-             help: run the command where they resolve, or give their addresses with --hosts FILE",
-            OneLine(&list(&simulation.unresolved_hosts))
-        ));
+        output.advise(
+            &format!(
+                "warning: the result is incomplete, because these load balancers do not resolve: {}",
+                OneLine(&list(&simulation.unresolved_hosts))
+            ),
+            "run the command where they resolve, or give their addresses with --hosts FILE",
+        );
     }
     if !simulation.unread_workloads.is_empty() {
-        output.say(&format!(
-            "warning: the result leaves out {}, because this command does not read members\n  \
-             help: a replica knows them; name one with --admin ADDR:PORT",
-            plural(simulation.unread_workloads.len(), "discovered workload")
-        ));
+        output.advise(
+            &format!(
+                "warning: the result leaves out {}, because this command does not read members",
+                plural(simulation.unread_workloads.len(), "discovered workload")
+            ),
+            "a replica knows them; name one with --admin ADDR:PORT",
+        );
     }
     if !simulation.unknown_lists.is_empty() {
-        output.say(&format!(
-            "warning: the result may leave out names, because these have not been read: {}\n  \
-             help: `mcdns status` says why",
-            OneLine(&simulation.unknown_lists.join(", "))
-        ));
+        output.advise(
+            &format!(
+                "warning: the result may leave out names, because these have not been read: {}",
+                OneLine(&simulation.unknown_lists.join(", "))
+            ),
+            help!("{} says why", command!("mcdns status")),
+        );
     }
     Ok(())
 }

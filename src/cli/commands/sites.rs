@@ -8,7 +8,10 @@ use http::Method;
 use kube::Client;
 use mcdns_admin::{SiteContact, SiteSummary};
 use mcdns_control::orders::{Linkage, OrderStore};
-use mcdns_model::check::OneLine;
+use mcdns_model::{
+    check::{Help, OneLine, with_help},
+    command, help,
+};
 use mcdns_runtime::now;
 use mcdns_sources::read_report;
 
@@ -21,8 +24,11 @@ use super::{
 };
 use crate::{args, output::Output, settings::Settings};
 
-pub(super) const ONE_WAY_HELP: &str = "run `mcdns status --context CONTEXT` with the context of that site";
 const GRANT_HELP: &str = "grant list on sites.mcdns.io in the system namespace";
+
+pub(super) fn one_way_help() -> Help {
+    help!("run {} with the context of that site", command!("mcdns status --context CONTEXT"))
+}
 
 /// Finds out whether a host is linked, for a command that changes it. RBAC roles from older versions lack the right to
 /// list Site objects, so a refusal is an error only if the site's report shows a link.
@@ -31,12 +37,11 @@ pub(super) async fn linkage(client: &Client, namespace: &str, settings: &Setting
     if linkage == Linkage::Unknown {
         match read_report(client, namespace, &settings.kubernetes.lease_name.value).await {
             Ok(Some(report)) if report.site.is_some() => {
-                bail!("this site is linked, but the host does not let you list its Sites\n  help: {GRANT_HELP}")
+                bail!(with_help("this site is linked, but the host does not let you list its Sites", GRANT_HELP))
             }
             Ok(Some(_)) => return Ok(Linkage::Unlinked),
-            _ => output.say(&format!(
-                "warning: cannot tell whether this site is linked, so only its own objects change\n  help: {GRANT_HELP}"
-            )),
+            _ => output
+                .advise("warning: cannot tell whether this site is linked, so only its own objects change", GRANT_HELP),
         }
     }
     Ok(linkage)
@@ -46,7 +51,7 @@ pub(super) async fn linkage(client: &Client, namespace: &str, settings: &Setting
 pub(super) fn sites(arguments: &args::Sites, settings: &Settings, output: Output) -> Result<Outcome> {
     let sites = read(ServerChoice { admin: arguments.admin.as_deref(), host: &arguments.host, settings, output })?;
     if sites.iter().any(|site| site.local && site.role == "agent") {
-        bail!("this site is an agent, which receives no reports\n  help: name a server site with --context");
+        bail!(with_help("this site is an agent, which receives no reports", "name a server site with --context"));
     }
     match arguments.output.notation() {
         Some(notation) => output.print_data(notation, &sites)?,
@@ -87,7 +92,7 @@ fn read(choice: ServerChoice<'_>) -> Result<Vec<SiteSummary>> {
         && let Ok(heard) = AdminPort::in_cluster(host, settings).and_then(ask)
     {
         for message in one_way_links(&stored, &heard) {
-            output.say(&format!("warning: {message}\n  help: {ONE_WAY_HELP}"));
+            output.advise(&format!("warning: {message}"), one_way_help());
         }
         return Ok(heard);
     }
@@ -114,7 +119,7 @@ async fn read_host(host: &args::Host, settings: &Settings) -> Result<Vec<SiteSum
     let namespace = kube_clients::namespace(host.kubefed_namespace.as_deref(), settings);
     let client = kube_clients::host(host, settings, "; or name a server with --admin ADDR:PORT").await?;
     if OrderStore::new(&client, &namespace).linkage().await? == Linkage::Unknown {
-        bail!("the host does not let you list its Sites\n  help: {GRANT_HELP}");
+        bail!(with_help("the host does not let you list its Sites", GRANT_HELP));
     }
     Ok(SiteSummary::all(&live::sites_at(&client, &namespace, settings).await?.1))
 }

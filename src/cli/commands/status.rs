@@ -6,7 +6,10 @@ mod render;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use mcdns_model::check::{OneLine, checklist::Verdict};
+use mcdns_model::{
+    check::{OneLine, checklist::Verdict},
+    command, help,
+};
 use serde_json::json;
 
 use self::gather::{Filter, Report, gather};
@@ -36,15 +39,14 @@ pub(super) fn status(arguments: &args::Status, settings: &Settings, output: Outp
     let report = if arguments.wait { wait(choice, filter, arguments.timeout)? } else { gather(choice, filter)? };
     announce(&report, choice);
     output.print(&format(&report, filter, arguments.output, output)?)?;
-    let Report { checks, server, .. } = report;
+    let Report { checks, server, is_server_unreachable, .. } = report;
     match server {
-        // The Pods are fine but no replica answered. The cause may be on the caller's side, so the command fails
-        // instead of returning a verdict.
-        Err(error) if checks.iter().any(|check| check.name == "server") => return Err(error),
+        // The cause may be on the caller's side, so the command fails instead of returning a verdict.
+        Err(error) if is_server_unreachable => return Err(error),
         Ok((port, overview)) if arguments.output == args::Output::Text => {
             if overview.more_impact > 0 || checks.iter().any(|check| check.more > 0) {
-                let hint = "--all shows everything, and `mcdns findings` lists the findings";
-                output.say(&choice.flags(Some(&port)).complete(hint));
+                let hint = help!("--all shows everything, and {} lists the findings", command!("mcdns findings"));
+                output.say(&hint.with_flags(&choice.flags(Some(&port))));
             }
             if overview.views.len() > 1 {
                 let views: Vec<_> = overview.views.iter().map(|view| view.name.as_str()).collect();
@@ -129,7 +131,7 @@ fn wait(choice: ServerChoice<'_>, filter: Filter<'_>, timeout: Option<Duration>)
                 .iter()
                 .filter(|check| check.verdict == Verdict::Error)
                 .find_map(|check| Some(format!("{}: {}", check.name, check.problems.first()?.message))),
-            Err(error) if is_unavailable(error) => error.to_string().lines().next().map(str::to_owned),
+            Err(error) if is_unavailable(error) => Some(error.to_string()),
             Err(_) => None,
         };
         let Some(cause) = cause else { return report };

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind,
     check::{Finding, Reason, Severity},
+    command, help,
 };
 use mcdns_runtime::{RuntimeHandle, SourceId, SourceStatus};
 use mcdns_sources::kubernetes::{Handle, Validity};
@@ -40,7 +41,7 @@ fn finding(cluster: &ClusterName, token: Validity, namespace: &str, now: jiff::T
     let finding = Finding::new(Reason::TokenRenewalFailed, message)
         .with_severity(Severity::Warning)
         .with_subject(ObjectKey::host(ResourceKind::Cluster, namespace, cluster))
-        .help(format!("restore access to the member, or run `mcdns join {cluster}` again"));
+        .help(help!("restore access to the member, or run {} again", command!("mcdns join {}", cluster)));
     Some(finding)
 }
 

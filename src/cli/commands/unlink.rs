@@ -16,8 +16,9 @@ use mcdns_control::{
 };
 use mcdns_model::{
     ResourceKind,
-    check::suggestion,
+    check::{Help, suggestion, with_help},
     collections::{CollectBTree as _, SortedMap, StableSort as _},
+    command, help,
     report::SiteReport,
     site::{
         SiteName, Statement, StatementKey,
@@ -84,7 +85,10 @@ impl UnlinkCommand<'_> {
             known.get(name).is_some_and(|site| site.is_server() && !has_unlinked(&known, name, site.spec.epoch));
         ensure!(
             !is_server || known.values().filter(|site| site.is_server()).count() > 1,
-            "{name} is the last server\n  help: it works alone while it stays linked; to remove it, uninstall it"
+            with_help(
+                format!("{name} is the last server"),
+                "it works alone while it stays linked; to remove it, uninstall it"
+            )
         );
         let (mut remaining, unreached) = self.connect_all(start, known).await?;
         if !self.arguments.dry_run {
@@ -121,10 +125,13 @@ impl UnlinkCommand<'_> {
         }
         for (site, error) in &unreached {
             let cause = error.root_cause();
-            self.warn(&format!(
-                "{site} was not reached, and keeps its side of the link: {cause}\n  help: when it is reachable, run \
-                 `mcdns unlink {name} --no-copy --context CONTEXT` with its context"
-            ));
+            self.warn_with_help(
+                &format!("{site} was not reached, and keeps its side of the link: {cause}"),
+                help!(
+                    "when it is reachable, run {} with its context",
+                    command!("mcdns unlink {} --no-copy --context CONTEXT", name)
+                ),
+            );
         }
         match (has_deleted, self.arguments.dry_run) {
             (true, true) => {}
@@ -135,11 +142,14 @@ impl UnlinkCommand<'_> {
             (false, _) => self.output.say(&format!("{name} is not linked; there is nothing to delete")),
         }
         if is_server && !self.arguments.dry_run {
-            self.warn(&format!(
-                "{name} keeps its DNSSEC keys and provider credentials; with site.join, its Pods become unready and \
-                 get no more queries once they see the unlink\n  help: check that it is no longer in the delegation, and \
-                 uninstall it; if you no longer control it, replace those secrets"
-            ));
+            self.warn_with_help(
+                &format!(
+                    "{name} keeps its DNSSEC keys and provider credentials; with site.join, its Pods become unready \
+                     and get no more queries once they see the unlink"
+                ),
+                "check that it is no longer in the delegation, and uninstall it; if you no longer control it, replace \
+                 those secrets",
+            );
         }
         Ok(if unreached.keys().all(|site| site == name) { Outcome::Fine } else { Outcome::Findings })
     }
@@ -156,10 +166,12 @@ impl UnlinkCommand<'_> {
         let deadline = Instant::now() + self.arguments.timeout;
         while !own_header(host, self.settings).await.is_ok_and(|header| header.is_none_or(|one| one.links.is_empty())) {
             if Instant::now() >= deadline {
-                self.warn(&format!(
-                    "no Pod of {name} has confirmed the unlink, so its own Site stays there, marked as unlinked\n  \
-                     help: delete that Site after the Pods have run, or together with the SiteReports"
-                ));
+                self.warn_with_help(
+                    &format!(
+                        "no Pod of {name} has confirmed the unlink, so its own Site stays there, marked as unlinked"
+                    ),
+                    "delete that Site after the Pods have run, or together with the SiteReports",
+                );
                 return Ok(false);
             }
             sleep(POLL_INTERVAL).await;
@@ -173,7 +185,7 @@ impl UnlinkCommand<'_> {
         let servers: Vec<_> = reached.iter().filter(|site| site.as_server().is_some()).collect();
         ensure!(
             !servers.is_empty(),
-            "there is no Site {name}, and no linked server was reached\n  help: name one with --context"
+            with_help(format!("there is no Site {name}, and no linked server was reached"), "name one with --context")
         );
         if reached.iter().filter_map(ConnectedSite::as_server).flat_map(Site::unlinked).any(|(other, _)| other == name)
         {
@@ -185,8 +197,10 @@ impl UnlinkCommand<'_> {
             reached.iter().flat_map(|site| site.objects.keys()).map(String::as_str).collect_btree();
         ensure!(
             reports.values().filter_map(|report| report.site.as_ref()).any(|header| header.unlinked.contains_key(name)),
-            "there is no Site {name}; {}\n  help: if a restore has lost that Site, --force records the site as unlinked",
-            suggestion(name, known, "sites")
+            with_help(
+                format!("there is no Site {name}; {}", suggestion(name, known, "sites")),
+                "if a restore has lost that Site, --force records the site as unlinked"
+            )
         );
         Ok(())
     }
@@ -321,7 +335,10 @@ impl UnlinkCommand<'_> {
             None => !servers.iter().any(|server| server.objects[name].has_reported()),
         };
         if !is_known {
-            self.fail_unless_forced(&format!("no server has a complete report of {name}; see `mcdns sites`"))?;
+            self.fail_unless_forced(&help!(
+                "no server has a complete report of {name}; see {}",
+                command!("mcdns sites")
+            ))?;
         }
         let mut copied = Vec::new();
         for copy in configuration_only_at(name, states) {
@@ -389,14 +406,25 @@ impl UnlinkCommand<'_> {
     fn fail_unless_forced(&self, problem: &str) -> Result<()> {
         if !self.arguments.force {
             let name = &self.arguments.site;
-            bail!("{problem}\n  help: {name} stays linked; --force unlinks it and loses what only that site has");
+            bail!(with_help(
+                problem,
+                format!("{name} stays linked; --force unlinks it and loses what only that site has")
+            ));
         }
         self.warn(problem);
         Ok(())
     }
 
     fn warn(&self, text: &str) {
-        self.output.say(&format!("{}: {text}", self.output.paint(Paint::Odd, "warning")));
+        self.output.say(&self.warning(text));
+    }
+
+    fn warn_with_help(&self, text: &str, help: impl Into<Help>) {
+        self.output.advise(&self.warning(text), help);
+    }
+
+    fn warning(&self, text: &str) -> String {
+        format!("{}: {text}", self.output.paint(Paint::Odd, "warning"))
     }
 }
 

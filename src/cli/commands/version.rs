@@ -29,10 +29,7 @@ pub(super) fn version(arguments: &args::Version, settings: &Settings, output: Ou
         Some(Ok(metrics)) => Some(Build::in_metrics(&metrics)),
         Some(Err(error)) if choice.has_flags() => return Err(error),
         Some(Err(error)) => {
-            output.say(&format!(
-                "note: no server can be asked: {}",
-                error.to_string().lines().next().unwrap_or_default()
-            ));
+            output.say(&format!("note: no server can be asked: {error}"));
             None
         }
     };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, header};
 use mcdns_model::{
-    check::{Reason, said as sanitize},
+    check::{HasHelp, Reason, said as sanitize},
     collections::StableSort as _,
 };
 use serde_json::Value;
@@ -102,6 +102,8 @@ pub enum ApiError {
     #[error("this replica does not hold the lease")]
     NotHolder,
 }
+
+impl HasHelp for ApiError {}
 
 impl ApiError {
     /// The value for metric labels.

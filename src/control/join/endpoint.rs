@@ -7,6 +7,10 @@ use std::{fs, io, path::PathBuf};
 use data_encoding::{BASE64, BASE64_MIME_PERMISSIVE};
 use kube::config::Kubeconfig;
 use mcdns_api::has_valid_port;
+use mcdns_model::{
+    check::{HasHelp, Help},
+    help,
+};
 use thiserror::Error;
 
 /// How a member is reached.
@@ -27,7 +31,7 @@ pub struct MemberEndpoint {
 #[derive(Debug, Error)]
 pub enum EndpointError {
     /// No such context.
-    #[error("the kubeconfig has no context `{context}`\n  help: its contexts are {known}")]
+    #[error("the kubeconfig has no context `{context}`")]
     NoContext {
         /// The requested name.
         context: String,
@@ -54,8 +58,8 @@ pub enum EndpointError {
     },
     /// The URL is plain HTTP, over which mcdns sends no token.
     #[error(
-        "cluster `{cluster}` of the kubeconfig has the server `{server}`, where the token would be sent in the \
-         clear, so mcdns refuses to use it\n  help: name an https address of the API server"
+        "cluster `{cluster}` of the kubeconfig has the server `{server}`, where the token would be sent in the clear, \
+         so mcdns refuses to use it"
     )]
     Clear {
         /// The cluster.
@@ -77,6 +81,16 @@ pub enum EndpointError {
         /// The cluster.
         cluster: String,
     },
+}
+
+impl HasHelp for EndpointError {
+    fn helps(&self) -> Vec<Help> {
+        match self {
+            Self::NoContext { known, .. } => vec![help!("its contexts are {known}")],
+            Self::Clear { .. } => vec!["name an https address of the API server".into()],
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl MemberEndpoint {
@@ -302,7 +316,7 @@ mod tests {
             ),
         ] {
             let error = MemberEndpoint::of(kubeconfig, context).expect_err(expected);
-            assert!(error.to_string().contains(expected), "{error}");
+            assert!(error.to_string_with_help().contains(expected), "{error}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt};
 
-use mcdns_model::check::causes;
+use mcdns_model::check::{HasHelp, Help, causes};
 
 /// An error of a client. [`kube::Error`] prints whole Status objects, which are hard to read.
 #[derive(Debug)]
@@ -39,31 +39,30 @@ impl Failure {
             _ => false,
         }
     }
+}
 
-    /// Help for this error, to be appended to a message; empty if there is none.
-    pub fn help(&self) -> &'static str {
-        match &self.0 {
+impl HasHelp for Failure {
+    fn helps(&self) -> Vec<Help> {
+        let help = match &self.0 {
             kube::Error::Api(status) => match status.code {
                 401 => {
-                    "\n  help: the credentials of the context are not accepted; run `kubectl version` with it to renew an \
-                     OIDC token, or log in again (aws sso login, for instance)"
+                    "the credentials of the context are not accepted; run `kubectl version` with it to renew an OIDC \
+                     token, or log in again (aws sso login, for instance)"
                 }
                 // A terminating namespace also causes a 403, which is not about permissions.
-                403 if status.message.contains("being terminated") => "\n  help: try again when the namespace is gone",
-                403 => {
-                    "\n  help: your user lacks this permission; docs/reference/permissions.md lists what each command needs"
-                }
-                _ => "",
+                403 if status.message.contains("being terminated") => "try again when the namespace is gone",
+                403 => "your user lacks this permission; docs/reference/permissions.md lists what each command needs",
+                _ => return Vec::new(),
             },
             kube::Error::Service(_) | kube::Error::HyperError(_) => {
-                "\n  help: check that this machine can reach the server of the context: kubectl --context … get --raw \
-                 /readyz"
+                "check that this machine can reach the server of the context: kubectl --context … get --raw /readyz"
             }
             kube::Error::Auth(_) => {
-                "\n  help: the credentials plug-in of the context has failed; try kubectl with the same context"
+                "the credentials plug-in of the context has failed; try kubectl with the same context"
             }
-            _ => "",
-        }
+            _ => return Vec::new(),
+        };
+        vec![help.into()]
     }
 }
 

@@ -50,12 +50,9 @@ pub(super) async fn require_token_file(
         let Ok(settings) = Settings::installed(text, "settings.yaml", []) else { continue };
         let is_listed = |entry: &TokenFile| entry.admits(address.host().unwrap_or_default(), address.port_u16());
         if !settings.token_files().iter().any(is_listed) {
-            return Err(ControlError::Shape {
-                what: format!("ConfigMap {}/{}", map.namespace().unwrap_or_default(), map.name_any()),
-                reason: format!(
-                    "sources.tokenFiles has no entry for {server}\n  help: add the member to the chart's \
-                     memberTokens, upgrade the chart, and join again"
-                ),
+            return Err(ControlError::NoTokenFile {
+                settings: format!("ConfigMap {}/{}", map.namespace().unwrap_or_default(), map.name_any()),
+                server: server.to_string(),
             });
         }
     }

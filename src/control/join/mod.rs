@@ -46,9 +46,13 @@ pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
 pub use installed::settings_maps;
 pub use installed::{granted_sources, installed_options};
+use mcdns_model::{
+    check::{HasHelp, Help},
+    command, help,
+};
 pub(crate) use names::service_account_name;
 use names::token_secret_name;
-pub use names::{MemberName, NameError, object_name};
+pub use names::{MemberName, object_name};
 pub use objects::{Place, Planned, host_objects, member_objects};
 pub(crate) use token::{of_secret as token_of_secret, request_token};
 
@@ -135,7 +139,7 @@ pub struct JoinOutcome {
 #[derive(Debug, Error)]
 pub enum ControlError {
     /// An API server refuses, or does not answer.
-    #[error("cannot {what} in the {place} cluster{}", source.help())]
+    #[error("cannot {what} in the {place} cluster")]
     Api {
         /// The failed action.
         what: String,
@@ -145,19 +149,13 @@ pub enum ControlError {
         source: Box<Failure>,
     },
     /// The host does not have the kind KubeFedCluster.
-    #[error(
-        "the host cluster has no KubeFedCluster (core.kubefed.io/v1beta1)\n  \
-         help: choose the host with --context, or install the CRDs first: kubectl apply -f deploy/crds, or the Helm chart deploy/chart"
-    )]
+    #[error("the host cluster has no KubeFedCluster (core.kubefed.io/v1beta1)")]
     NoCrd,
     /// The host has no such namespace.
-    #[error(
-        "the host cluster has no namespace {0}\n  \
-         help: install mcdns there first (deploy/chart), or name its namespace with --kubefed-namespace"
-    )]
+    #[error("the host cluster has no namespace {0}")]
     NoNamespace(String),
     /// An object exists already.
-    #[error("{object} already exists in the {place} cluster{}\n  help: {help}", if *ours { "" } else { " and was not created by mcdns join" })]
+    #[error("{object} already exists in the {place} cluster{}", if *ours { "" } else { " and was not created by mcdns join" })]
     Exists {
         /// `Kind namespace/name`.
         object: String,
@@ -169,14 +167,14 @@ pub enum ControlError {
         help: &'static str,
     },
     /// The host has no such cluster.
-    #[error("the host cluster has no KubeFedCluster {namespace}/{name}\n  help: {known}")]
+    #[error("the host cluster has no KubeFedCluster {namespace}/{name}")]
     NoCluster {
         /// Namespace looked in.
         namespace: String,
         /// Name looked for.
         name: String,
-        /// The existing clusters, or other help.
-        known: String,
+        /// The existing clusters, and other help.
+        helps: Vec<Help>,
     },
     /// An object is not as expected, which is a bug in this program or in the server.
     #[error("{what} is not as expected: {reason}")]
@@ -186,12 +184,16 @@ pub enum ControlError {
         /// The cause.
         reason: String,
     },
+    /// The settings of mcdns would not let it use the member's token file.
+    #[error("{settings} is not as expected: sources.tokenFiles has no entry for {server}")]
+    NoTokenFile {
+        /// The ConfigMap of the settings.
+        settings: String,
+        /// The member's server.
+        server: String,
+    },
     /// Unjoin timed out while record statuses still list targets in the cluster.
-    #[error(
-        "{records} targets of {cluster}, including {first}\n  help: the cluster stays cordoned and excluded \
-         from DNS answers; check that an mcdns replica holds the Lease and writes statuses, continue with \
-         --force, or restore it with `mcdns uncordon {cluster}`"
-    )]
+    #[error("{records} targets of {cluster}, including {first}")]
     NotDrained {
         /// The start of the message, such as `2 records still have`.
         records: String,
@@ -201,11 +203,7 @@ pub enum ControlError {
         cluster: String,
     },
     /// The context points to a different cluster than the member.
-    #[error(
-        "{cluster} joined from {joined}, but the context points to {server}, which has none of its \
-         objects\n  help: specify the member's context with --cluster-context, or use --force to leave its \
-         objects behind"
-    )]
+    #[error("{cluster} joined from {joined}, but the context points to {server}, which has none of its objects")]
     OtherCluster {
         /// The member.
         cluster: String,
@@ -215,11 +213,7 @@ pub enum ControlError {
         server: String,
     },
     /// The member does not answer, so it cannot be cleaned up.
-    #[error(
-        "the member {cluster} is unreachable, so these objects would be left behind: {left}\n  help: it stays \
-         cordoned and excluded from DNS answers; retry when it is reachable, continue with --force, or restore \
-         it with `mcdns uncordon {cluster}`"
-    )]
+    #[error("the member {cluster} is unreachable, so these objects would be left behind: {left}")]
     MemberGone {
         /// The cluster.
         cluster: String,
@@ -228,6 +222,42 @@ pub enum ControlError {
         /// The client's error.
         source: Box<Failure>,
     },
+}
+
+impl HasHelp for ControlError {
+    fn helps(&self) -> Vec<Help> {
+        let help = match self {
+            Self::Api { source, .. } => return source.helps(),
+            Self::NoCluster { helps, .. } => return helps.clone(),
+            Self::Shape { .. } => return Vec::new(),
+            Self::NoCrd => {
+                "choose the host with --context, or install the CRDs first: kubectl apply -f deploy/crds, or the Helm \
+                 chart deploy/chart"
+                    .into()
+            }
+            Self::NoNamespace(_) => {
+                "install mcdns there first (deploy/chart), or name its namespace with --kubefed-namespace".into()
+            }
+            Self::Exists { help, .. } => Help::from(*help),
+            Self::NoTokenFile { .. } => {
+                "add the member to the chart's memberTokens, upgrade the chart, and join again".into()
+            }
+            Self::NotDrained { cluster, .. } => help!(
+                "the cluster stays cordoned and excluded from DNS answers; check that an mcdns replica holds the \
+                 Lease and writes statuses, continue with --force, or restore it with {}",
+                command!("mcdns uncordon {}", cluster)
+            ),
+            Self::OtherCluster { .. } => {
+                "specify the member's context with --cluster-context, or use --force to leave its objects behind".into()
+            }
+            Self::MemberGone { cluster, .. } => help!(
+                "it stays cordoned and excluded from DNS answers; retry when it is reachable, continue with --force, \
+                 or restore it with {}",
+                command!("mcdns uncordon {}", cluster)
+            ),
+        };
+        vec![help]
+    }
 }
 
 impl JoinRequest {

@@ -6,7 +6,7 @@
 
 use std::{fmt, str::FromStr};
 
-use thiserror::Error;
+use mcdns_model::check::{ErrorWithHelp, shell_word, with_help};
 
 /// Longest name of an object (Kubernetes: DNS-1123 subdomain).
 const MAX_NAME: usize = 253;
@@ -18,17 +18,6 @@ const MAX_MEMBER_NAME: usize = 200;
 /// Name of a member: that of its KubeFedCluster, a DNS-1123 subdomain.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MemberName(String);
-
-/// A text that is not a valid name of a member.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error(
-    "`{given}` cannot be the name of a KubeFedCluster, which may contain only lower-case letters, digits, hyphens \
-     and dots\n  help: call it {suggestion}, and name the context with --cluster-context '{given}'"
-)]
-pub struct NameError {
-    given: String,
-    suggestion: String,
-}
 
 impl MemberName {
     /// As text.
@@ -44,11 +33,20 @@ impl fmt::Display for MemberName {
 }
 
 impl FromStr for MemberName {
-    type Err = NameError;
+    type Err = ErrorWithHelp;
 
-    fn from_str(text: &str) -> Result<Self, NameError> {
+    fn from_str(text: &str) -> Result<Self, ErrorWithHelp> {
         let suggestion = sanitize(text, MAX_MEMBER_NAME);
-        if suggestion == text { Ok(Self(suggestion)) } else { Err(NameError { given: text.to_owned(), suggestion }) }
+        if suggestion == text {
+            return Ok(Self(suggestion));
+        }
+        Err(with_help(
+            format!(
+                "`{text}` cannot be the name of a KubeFedCluster, which may contain only lower-case letters, digits, \
+                 hyphens and dots"
+            ),
+            format!("call it {suggestion}, and name the context with --cluster-context {}", shell_word(text)),
+        ))
     }
 }
 
@@ -109,8 +107,8 @@ mod tests {
             ("", "cluster"),
         ] {
             let error = given.parse::<MemberName>().expect_err(given);
-            assert_eq!(error.suggestion, suggested, "{given}");
-            assert!(error.to_string().contains(&format!("help: call it {suggested}")), "{error}");
+            assert!(error.help.starts_with(&format!("call it {suggested}, ")), "{given}: {error:?}");
+
             assert!(suggested.parse::<MemberName>().is_ok(), "{suggested}");
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use mcdns_model::check::HasHelp as _;
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource, account_resources, host_resources};
 use tokio::{
@@ -147,7 +148,8 @@ async fn a_cluster_that_is_a_member_under_another_name_is_refused() {
         let metadata = json!({"labels": {"app.kubernetes.io/managed-by": "mcdns"}, "annotations": annotations});
         member.put_at(&CLUSTER_ROLE.replace("c1", "c0"), json!({"metadata": metadata}));
         if is_duplicate {
-            let error = join_with(&host, &member, Existing::Repeat).await.expect_err("a duplicate").to_string();
+            let error =
+                join_with(&host, &member, Existing::Repeat).await.expect_err("a duplicate").to_string_with_help();
             assert!(error.contains("kube-federation-system/c0"), "{error}");
             assert_eq!((take_writes(&host).len(), take_writes(&member).len()), (0, 0));
             join_with(&host, &member, Existing::TakeOver).await.expect("a rename");
@@ -163,7 +165,7 @@ async fn a_join_can_be_repeated_unless_that_is_refused_or_it_is_another_cluster(
     take_writes(&host);
     take_writes(&member);
     let refused = async |existing| {
-        let error = join_with(&host, &member, existing).await.expect_err("it exists").to_string();
+        let error = join_with(&host, &member, existing).await.expect_err("it exists").to_string_with_help();
         assert!(
             error.contains("KubeFedCluster kube-federation-system/c1 already exists in the host cluster"),
             "{error}"
@@ -306,7 +308,8 @@ async fn foreign_objects_are_not_modified() {
     for (path, kind) in [(SERVICE_ACCOUNT, "ServiceAccount"), (CLUSTER_ROLE, "ClusterRole")] {
         let (host, member) = (new_host(), new_member());
         member.put_at(path, json!({}));
-        let error = join_with(&host, &member, Existing::Repeat).await.expect_err("a foreign object").to_string();
+        let error =
+            join_with(&host, &member, Existing::Repeat).await.expect_err("a foreign object").to_string_with_help();
         assert!(error.contains(kind) && error.contains("was not created by mcdns join"), "{error}");
         assert_eq!((take_writes(&host).len(), take_writes(&member).len()), (0, 0));
     }
@@ -333,7 +336,7 @@ async fn a_rejoin_keeps_object_names_whatever_the_host_context_is_called() {
 async fn two_hosts_with_the_same_name_do_not_share_an_account() {
     let (old, new, member) = (new_host(), install(new_cluster("new host")), new_member());
     join_with(&old, &member, Existing::Repeat).await.expect("it joins");
-    let error = join_with(&new, &member, Existing::Repeat).await.expect_err("it is taken").to_string();
+    let error = join_with(&new, &member, Existing::Repeat).await.expect_err("it is taken").to_string_with_help();
     assert!(error.contains("with --host-cluster-name"), "{error}");
     join_with(&new, &member, Existing::TakeOver).await.expect("it is taken over");
     let unjoined = unjoin_with(&old, Some(&member), false).await.expect("it leaves");
@@ -353,18 +356,18 @@ async fn a_kubefedctl_binding_of_the_same_account_is_reported() {
     let mut cluster = stored_cluster(&host).expect("it has joined");
     cluster["metadata"]["labels"] = json!({});
     host.put_at(CLUSTER, cluster);
-    let error = join_with(&host, &member, Existing::Repeat).await.expect_err("it exists").to_string();
+    let error = join_with(&host, &member, Existing::Repeat).await.expect_err("it exists").to_string_with_help();
     assert!(error.contains("it is a member already, and mcdns observes it as it is"), "{error}");
 }
 
 #[tokio::test]
 async fn missing_crds_or_a_missing_namespace_are_reported() {
     let member = new_member();
-    let error = join_with(&new_member(), &member, Existing::Repeat).await.expect_err("no CRDs").to_string();
+    let error = join_with(&new_member(), &member, Existing::Repeat).await.expect_err("no CRDs").to_string_with_help();
     assert!(error.contains("or install the CRDs first: kubectl apply -f deploy/crds"), "{error}");
     let host = new_host();
     host.delete_at(&format!("/api/v1/namespaces/{NS}"));
-    let error = join_with(&host, &member, Existing::Repeat).await.expect_err("no namespace").to_string();
+    let error = join_with(&host, &member, Existing::Repeat).await.expect_err("no namespace").to_string_with_help();
     assert!(error.contains("the host cluster has no namespace kube-federation-system"), "{error}");
     assert_eq!(take_writes(&member).len(), 0);
 }
@@ -372,7 +375,7 @@ async fn missing_crds_or_a_missing_namespace_are_reported() {
 #[tokio::test]
 async fn a_cordon_is_an_annotation_and_nothing_else() {
     let host = new_host();
-    let error = cordon::set(&host.client(), NS, "c1", Some("why")).await.expect_err("no cluster").to_string();
+    let error = cordon::set(&host.client(), NS, "c1", Some("why")).await.expect_err("no cluster").to_string_with_help();
     assert!(error.contains("has no KubeFedCluster kube-federation-system/c1"), "{error}");
     join_with(&host, &new_member(), Existing::Repeat).await.expect("it joins");
     let before = stored_cluster(&host);
@@ -423,7 +426,8 @@ async fn a_context_that_leads_to_another_cluster_changes_nothing() {
     take_writes(&host);
     cluster["metadata"]["annotations"]["mcdns.io/joined-server"] = json!("https://c1.example");
     host.put_at(CLUSTER, cluster);
-    let error = unjoin_with(&host, Some(&new_member()), false).await.expect_err("another cluster").to_string();
+    let error =
+        unjoin_with(&host, Some(&new_member()), false).await.expect_err("another cluster").to_string_with_help();
     assert!(error.contains("joined from https://c1.example") && error.contains("--cluster-context"), "{error}");
     assert_eq!(take_writes(&host), Vec::<String>::new());
     // A different URL is accepted if the cluster has the objects that join created.
@@ -476,7 +480,7 @@ async fn nothing_is_deleted_before_records_have_lost_their_targets() {
     host.put_at(RECORD, record_with_targets());
     take_writes(&host);
     take_writes(&member);
-    let error = unjoin_with(&host, Some(&member), false).await.expect_err("still used").to_string();
+    let error = unjoin_with(&host, Some(&member), false).await.expect_err("still used").to_string_with_help();
     assert!(error.contains("1 record still has targets of c1"), "{error}");
     assert!(error.contains("ServiceDNSRecord shop/web") && error.contains("--force"), "{error}");
     assert_eq!((take_writes(&host), take_writes(&member).len()), (vec!["PATCH kubefedclusters/c1".to_owned()], 0));
@@ -496,7 +500,7 @@ async fn an_unreachable_member_fails_unjoin_unless_forced() {
     let (host, member) = (new_host(), new_member());
     join_with(&host, &member, Existing::Repeat).await.expect("it joins");
     member.fail("/", Fault::Status(500));
-    let error = unjoin_with(&host, Some(&member), false).await.expect_err("it is gone").to_string();
+    let error = unjoin_with(&host, Some(&member), false).await.expect_err("it is gone").to_string_with_help();
     assert!(error.contains("ServiceAccount kube-federation-system/c1-host") && error.contains("--force"), "{error}");
     assert!(stored_cluster(&host).is_some() && host.get(SECRET).is_some());
     host.put_at(RECORD, record_with_targets());
@@ -505,6 +509,6 @@ async fn an_unreachable_member_fails_unjoin_unless_forced() {
     assert!(stored_cluster(&host).is_none() && host.get(SECRET).is_none());
     // A repeated forced unjoin has nothing to do, and succeeds.
     assert!(!unjoin_with(&host, None, true).await.expect("nothing is left").was_member);
-    let error = unjoin_with(&host, Some(&member), false).await.expect_err("unknown").to_string();
+    let error = unjoin_with(&host, Some(&member), false).await.expect_err("unknown").to_string_with_help();
     assert!(error.contains("has no KubeFedCluster"), "{error}");
 }

@@ -6,6 +6,7 @@ use kube::{
 };
 use mcdns_api::{site, token::SERVICE_ACCOUNT_ANNOTATION};
 use mcdns_config::InstalledSite;
+use mcdns_model::{check::HasHelp as _, help};
 use serde_json::{Value, json};
 
 use super::{
@@ -238,7 +239,9 @@ impl Host {
         match error {
             ControlError::Api { what, source, .. } => LinkError::Api { what, context, source },
             other => {
-                LinkError::Refused { problem: other.to_string(), help: format!("check the API server of {context}") }
+                let help =
+                    other.helps().into_iter().next().unwrap_or_else(|| help!("check the API server of {context}"));
+                LinkError::Refused { problem: other.to_string(), help }
             }
         }
     }

@@ -26,7 +26,10 @@ use mcdns_api::{
     Metadata,
     site::{FIRST_SERVER_ANNOTATION, Role, SiteSpec, SiteStatus},
 };
-use mcdns_model::collections::SortedMap;
+use mcdns_model::{
+    check::{HasHelp, Help},
+    collections::SortedMap,
+};
 use serde::Deserialize;
 use thiserror::Error;
 
@@ -96,7 +99,7 @@ impl Site {
 #[derive(Debug, Error)]
 pub enum LinkError {
     /// An API server refuses, or does not answer.
-    #[error("cannot {what} in context {context}{}", source.help())]
+    #[error("cannot {what} in context {context}")]
     Api {
         /// The failed action.
         what: String,
@@ -106,15 +109,24 @@ pub enum LinkError {
         source: Box<Failure>,
     },
     /// The request does not fit the installations.
-    #[error("{problem}\n  help: {help}")]
+    #[error("{problem}")]
     Refused {
         /// What is wrong.
         problem: String,
         /// How to fix it.
-        help: String,
+        help: Help,
     },
 }
 
-fn refuse<T>(problem: impl Into<String>, help: impl Into<String>) -> Result<T, LinkError> {
+impl HasHelp for LinkError {
+    fn helps(&self) -> Vec<Help> {
+        match self {
+            Self::Api { source, .. } => source.helps(),
+            Self::Refused { help, .. } => vec![help.clone()],
+        }
+    }
+}
+
+fn refuse<T>(problem: impl Into<String>, help: impl Into<Help>) -> Result<T, LinkError> {
     Err(LinkError::Refused { problem: problem.into(), help: help.into() })
 }

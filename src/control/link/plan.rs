@@ -5,7 +5,7 @@
 //! is the coordinator.
 
 use mcdns_api::site::{FIRST_SERVER_ANNOTATION, ReportReference, Role, SecretReference, SiteSpec, inbox};
-use mcdns_model::collections::StableSort as _;
+use mcdns_model::{collections::StableSort as _, command, help};
 
 use super::{
     CONTEXT_ANNOTATION, IDENTITY_ANNOTATION, LinkError, Site, SiteObjects, has_unlinked,
@@ -174,11 +174,14 @@ fn check(all: &[Installation], known: &SiteObjects, options: &LinkOptions) -> Re
         let is_renamed = |(old, found): &(&String, &Site)| *old != name && found.identity() == Some(identity.as_str());
         if let Some((old, _)) = known.iter().find(is_renamed) {
             let problem = format!("context {context} is linked as {old}, but its site.name is {name}");
-            return refuse(problem, format!("restore the name, or first run `mcdns unlink {old}`"));
+            return refuse(problem, help!("restore the name, or first run {}", command!("mcdns unlink {}", old)));
         }
         match known.get(name) {
             Some(old) if old.spec.role != site.role() => {
-                return refuse(format!("{name} is linked in another role"), format!("first run `mcdns unlink {name}`"));
+                return refuse(
+                    format!("{name} is linked in another role"),
+                    help!("first run {}", command!("mcdns unlink {}", name)),
+                );
             }
             Some(old) if is_replaced(old, site) && !options.replace => {
                 let problem = format!("the linked site {name} is another cluster than that of context {context}");
@@ -194,7 +197,8 @@ fn check(all: &[Installation], known: &SiteObjects, options: &LinkOptions) -> Re
         let is_left_out =
             |(name, found): &(&String, &Site)| found.is_server() && all.iter().all(|one| one.name != **name);
         if let Some((server, _)) = linked.iter().find(is_left_out) {
-            let help = format!("name the contexts of all servers; if it is gone, run `mcdns unlink {server}`");
+            let help =
+                help!("name the contexts of all servers; if it is gone, run {}", command!("mcdns unlink {}", server));
             return refuse(format!("the linked server {server} is not named"), help);
         }
     }

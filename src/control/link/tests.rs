@@ -2,6 +2,7 @@
 //!
 //! Server sites receive reports, and agent sites only send them. A site's epoch is a number that identifies its link.
 
+use mcdns_model::check::HasHelp as _;
 use serde_json::json;
 
 use super::*;
@@ -59,7 +60,7 @@ fn link(all: &mut [Installation], options: &LinkOptions) -> Plan {
 
 #[track_caller]
 fn assert_refused(all: &[Installation], expected: &str) {
-    let error = plan(SYSTEM, all, &LinkOptions::default(), 100).unwrap_err().to_string();
+    let error = plan(SYSTEM, all, &LinkOptions::default(), 100).unwrap_err().to_string_with_help();
     assert!(error.contains(expected), "{error}");
 }
 

@@ -13,6 +13,7 @@ use mcdns_api::site::{Role, SiteSpec, SiteStatus};
 use mcdns_model::{
     check::{Cause, Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
+    command, help,
     site::SiteName,
 };
 use mcdns_publish::Leadership;
@@ -80,9 +81,10 @@ pub async fn keep_linked(
         deliveries = reconcile(deliveries, &current, &context);
         let by_name: SortedMap<_, _> = deliveries.iter().map(|(key, (one, _))| (key.0.clone(), one.clone())).collect();
         let warning = |message: String| {
-            Finding::new(Reason::SiteUnreachable, message)
-                .with_severity(Severity::Warning)
-                .help("check the site's API server; `mcdns link CONTEXT...` restores the token and the permissions")
+            Finding::new(Reason::SiteUnreachable, message).with_severity(Severity::Warning).help(help!(
+                "check the site's API server; {} restores the token and the permissions",
+                command!("mcdns link CONTEXT...")
+            ))
         };
         let of_servers = by_name.iter().filter_map(|(name, one)| {
             Some(warning(format!("site {name}: {}", one.problem()?)).caused_by(Cause::Site(name.clone())))

@@ -19,7 +19,7 @@ use mcdns_engine::{Engine, Options, Setup};
 use mcdns_model::{
     ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
     RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
-    check::{Finding, FindingCode},
+    check::{Finding, FindingCode, HasHelp as _},
     traffic::{Drain, DrainPhase, Policy},
     view::View,
 };
@@ -468,7 +468,7 @@ async fn a_missing_crd_or_permission_is_not_a_missing_drain() {
     let server = api_server();
     server.fail_times("/drains", Fault::Response(404, json!({"kind": "Status", "details": {}})), 1);
     let error = drain::delete(&server.client(), "fed", "c1").await.expect_err("no CRD");
-    assert!(error.is_not_installed() && error.to_string().ends_with("--filename deploy/crds"), "{error}");
+    assert!(error.is_not_installed() && error.helps()[0].ends_with("--filename deploy/crds`"), "{error}");
     server.fail_times("/drains", forbidden("list", "drains"), 1);
     let error = drain::list(&server.client(), "fed").await.expect_err("no permission");
     assert!(!error.is_transient() && error.to_string().contains("verbs: [\"list\"]"), "{error}");

@@ -14,8 +14,10 @@ use mcdns_model::{
     ClusterName, NamespacedName, ResourceKind, Timestamp, WorkloadKind,
     check::{Finding, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap},
+    command,
     discovery::{HOSTNAME_FIELD, HostBackends, IngressFact, PUBLISH_LABEL, ServiceFact, ServiceType, SourceKind},
     export::{Export, Forwarding, MissingAddress},
+    help,
     shared::Shared,
 };
 
@@ -83,14 +85,21 @@ fn report_unused_hostnames(view: &mut View<'_>, service: &ServiceFact) {
     let (why, help) = if service.is_labelled {
         (
             "the source `labels` is off".to_owned(),
-            "add `labels` to `sources.discovery.from`, and set `sources.discovery.domain`".to_owned(),
+            "add `labels` to `sources.discovery.from`, and set `sources.discovery.domain`".into(),
         )
     } else {
         let NamespacedName { namespace, name } = view.name();
         (
             format!("the Service lacks the label {PUBLISH_LABEL}=true"),
-            format!(
-                "run `kubectl --context {cluster} -n {namespace} label --overwrite service {name} {PUBLISH_LABEL}=true`"
+            help!(
+                "run {}",
+                command!(
+                    "kubectl --context {} -n {} label --overwrite service {} {}=true",
+                    cluster,
+                    namespace,
+                    name,
+                    PUBLISH_LABEL
+                )
             ),
         )
     };

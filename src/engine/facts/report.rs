@@ -15,6 +15,7 @@ use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, ObjectKey, Resource, ResourceKind,
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedSet},
+    command, help,
     report::{Entry, ListId, SiteReport, Substitution, UnknownList},
 };
 
@@ -157,8 +158,10 @@ impl Facts {
         let entries = keys.filter_map(|key| Some((key.clone(), self.discovery.entry(key, &self.model)?)));
         let finding = |(key, entry): (ObjectKey, Arc<Entry>)| {
             let message = format!("is not reported, because its entry {}", self.violation(&key, &entry)?);
-            let help =
-                "to publish it, run `mcdns link CONTEXT... --agent CONTEXT` again with its cluster and namespace";
+            let help = help!(
+                "to publish it, run {} again with its cluster and namespace",
+                command!("mcdns link CONTEXT... --agent CONTEXT")
+            );
             let finding = Finding::new(Reason::OutsideSite, message).with_severity(Severity::Warning);
             Some(finding.help(help).with_subject(key))
         };

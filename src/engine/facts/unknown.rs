@@ -4,6 +4,7 @@
 use mcdns_model::{
     RecordId,
     check::{Finding, Reason, Severity},
+    command, help,
     report::UnknownList,
 };
 
@@ -67,10 +68,11 @@ impl Facts {
             self.describe_unknown()?
         );
         let help = if self.unknown_lists().next() == Some(&UnknownList::OtherSites) {
-            "`mcdns sites` shows which reports are missing; restore those sites, or unlink them"
+            help!("{} shows which reports are missing; restore those sites, or unlink them", command!("mcdns sites"))
         } else {
             "restore access, or cordon or remove the member; the SiteReport CRD and its permissions let a new \
              replica continue from what the leader has read"
+                .into()
         };
         Some(Finding::new(Reason::NamesUnknown, message).help(help).with_severity(Severity::Warning))
     }

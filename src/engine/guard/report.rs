@@ -9,8 +9,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, Resource, ResourceKind, Scope,
-    check::{self, Finding},
+    check::{self, Finding, Help},
     collections::{CollectBTree as _, SortedMap},
+    command, help,
     hold::{RETURN_SECONDS, for_namespace, still_in_effect},
 };
 use serde::{Deserialize, Serialize};
@@ -84,7 +85,7 @@ impl<'a> GuardReader<'a> {
             };
             for cluster in clusters {
                 let help = help(&hold.checksum, Some(&cluster_key(cluster, namespace)), model);
-                texts.entry(cluster).or_default().push(format!("{}; {help}", message(group, hold)));
+                texts.entry(cluster).or_default().push(format!("{}; {}", message(group, hold), help.as_str()));
             }
         }
         texts.into_iter().map(|(cluster, texts)| (cluster.clone(), condition(texts.join(". ")))).collect_btree()
@@ -131,7 +132,11 @@ impl<'a> GuardReader<'a> {
         let namespace = &self.facts.options().system_namespace;
         let wanted = self.holds.versions.iter().filter(move |held| is_wanted(&held.version));
         wanted.map(|held| {
-            format!("{}; {}", held.message(namespace, model), help(&held.checksum, Some(&held.key(namespace)), model))
+            format!(
+                "{}; {}",
+                held.message(namespace, model),
+                help(&held.checksum, Some(&held.key(namespace)), model).as_str()
+            )
         })
     }
 
@@ -146,7 +151,7 @@ impl<'a> GuardReader<'a> {
             let found = match holds.hold_of(key) {
                 Some(hold) if hold.reason != HoldReason::Carried => {
                     let help = help(&hold.checksum, holds.annotated(&key.scope, namespace, model).as_ref(), model);
-                    condition(format!("{}; {help}", message(&group_of(key), hold)))
+                    condition(format!("{}; {}", message(&group_of(key), hold), help.as_str()))
                 }
                 None if holds.is_settling(key) => {
                     let message = format!("{key} is deleted; it remains in effect until no more deletions follow");
@@ -171,7 +176,7 @@ impl<'a> GuardReader<'a> {
             let finding = Finding::new(check::Reason::DeletionHeld, message(group, hold));
             let finding = for_namespace(finding, self.holds.team_of(hold, system_namespace));
             let release = help(&hold.checksum, annotated.as_ref(), model);
-            let finding = finding.help(format!("if that is a mistake, restore what was deleted; {release}"));
+            let finding = finding.help(help!("if that is a mistake, restore what was deleted; {}", release));
             match annotated {
                 Some(cluster) if group.0 != Scope::Host => finding.with_subject(model.cluster_subject(cluster)),
                 _ => finding,
@@ -194,7 +199,7 @@ impl<'a> GuardReader<'a> {
     pub(crate) fn domain_conditions(&self, domain: &ObjectKey) -> Vec<RecordCondition> {
         let in_host = self.holds.releasable(&domain.namespace).take_while(|((scope, _), _)| *scope == Scope::Host);
         let deletions = in_host.map(|(group, hold)| {
-            format!("{}; {}", message(group, hold), help(&hold.checksum, Some(domain), self.facts.model()))
+            format!("{}; {}", message(group, hold), help(&hold.checksum, Some(domain), self.facts.model()).as_str())
         });
         let edits: Vec<String> = self.describe_edits(|version| version.domain == domain.name).collect();
         let all: Vec<String> = deletions.chain(edits.iter().cloned()).collect();
@@ -257,7 +262,7 @@ fn message(group: &ObjectGroup, hold: &Hold) -> String {
 }
 
 /// How to release a hold: by annotating this object, if there is one, or by command.
-fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> String {
+fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> Help {
     // A cluster that another system lists, such as Argo CD, has no KubeFedCluster to annotate.
     let can_annotate = |key: &&ObjectKey| {
         let fact = model.host_object(key).map(|object| &object.resource);
@@ -266,19 +271,17 @@ fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> String 
     let annotate = annotated.filter(can_annotate).map(|key| {
         let kind = key.kind.as_str();
         let name = &key.name;
-        match model.host_object(key).and_then(|object| object.origin.as_ref()) {
-            Some(origin) => format!(
-                "add the annotation `{RELEASE_ANNOTATION}: {checksum}` to {kind} {name} ({}:{}), or run ",
-                origin.file, origin.line
-            ),
-            None => format!(
-                "run `kubectl annotate {} {name} --namespace {} {RELEASE_ANNOTATION}={checksum} --overwrite`, or run ",
-                kind.to_ascii_lowercase(),
-                key.namespace
-            ),
+        if let Some(origin) = model.host_object(key).and_then(|object| object.origin.as_ref()) {
+            let place = format!("{}:{}", origin.file, origin.line);
+            return help!("add the annotation `{RELEASE_ANNOTATION}: {checksum}` to {kind} {name} ({place}), or run ");
         }
+        let annotation = format!("{RELEASE_ANNOTATION}={checksum}");
+        let kind = kind.to_ascii_lowercase();
+        let command =
+            command!("kubectl annotate {} {} --namespace {} {} --overwrite", kind, name, key.namespace, annotation);
+        help!("run {}, or run ", command)
     });
-    format!("if that is intended: {}`mcdns release {checksum}`", annotate.unwrap_or_default())
+    help!("if that is intended: {}{}", annotate.unwrap_or_default(), command!("mcdns release {}", checksum))
 }
 
 fn condition(message: String) -> RecordCondition {

@@ -13,6 +13,7 @@ use mcdns_model::{
     EndpointId, ObjectKey, RecordId, ResourceKind, Restored, Scope, Timestamp,
     check::{Finding, Reason, Severity, shorten},
     collections::SortedMap,
+    command, help,
     hold::restore_checksum,
 };
 use serde::{Deserialize, Serialize};
@@ -163,7 +164,7 @@ impl Restores {
 
     pub(super) fn findings(&self) -> impl Iterator<Item = Finding> {
         self.messages().map(|(checksum, message)| {
-            let help = format!("if it has finished: `mcdns release {checksum}`");
+            let help = help!("if it has finished: {}", command!("mcdns release {}", checksum));
             Finding::new(Reason::RestoreInProgress, message).help(help).with_severity(Severity::Warning)
         })
     }

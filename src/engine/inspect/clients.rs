@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use mcdns_answer::clients::{ClientMap, ClientOptions};
 use mcdns_model::{
     ClusterName, NamespacedName, Resource, ResourceKind, Scope,
-    check::{Finding, FindingCode, Reason, Severity, shorten},
+    check::{Finding, FindingCode, Help, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    command, help,
     traffic::ExternalTarget,
 };
 
@@ -80,17 +81,17 @@ impl Inspector<'_> {
         };
         let mut findings = Vec::new();
         for (index, network) in options.networks.iter().enumerate() {
-            let mut warn = |field: &str, message: String, help: &str| {
+            let mut warn = |field: &str, message: String, help: Help| {
                 let finding = Finding::new(FindingCode::RefusedSetting, message).with_severity(Severity::Warning);
                 findings.push(finding.field(format!("clients.networks[{index}].{field}")).help(help));
             };
             if let Some(cluster) = network.cluster.as_ref().filter(|cluster| !is_pool(cluster)) {
                 let message = format!("no cluster or external target is named `{}`", shorten(cluster));
-                warn("cluster", message, "`mcdns clusters` lists the clusters");
+                warn("cluster", message, help!("{} lists the clusters", command!("mcdns clusters")));
             }
             if let Some(region) = network.region.as_ref().filter(|region| !is_known(region)) {
                 let message = format!("region `{}` has neither a cluster nor coordinates", shorten(region));
-                warn("region", message, "correct the name, or add the region to clients.regions");
+                warn("region", message, "correct the name, or add the region to clients.regions".into());
             }
         }
         findings

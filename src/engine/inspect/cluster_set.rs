@@ -7,8 +7,10 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ResourceKind, Scope,
     check::{Finding, FindingCode, Reason, shorten},
+    command,
     discovery::ClusterSetOptions,
     health::ClusterPhase,
+    help,
 };
 
 use super::Inspector;
@@ -75,16 +77,16 @@ impl Inspector<'_> {
             return None;
         }
         let (reason, field, why, help) = if let Some(domain) = self.domain_of(zone) {
-            (Reason::ZoneTaken, "zone", format!("Domain {domain} has the same zone"), "choose another zone")
+            (Reason::ZoneTaken, "zone", format!("Domain {domain} has the same zone"), "choose another zone".into())
         } else if !self.facts.clusters().states.contains_key(cluster) {
             let why = format!("no cluster is named `{}`", shorten(cluster));
-            (Reason::NoSuchCluster, "cluster", why, "`mcdns clusters` lists the clusters")
+            (Reason::NoSuchCluster, "cluster", why, help!("{} lists the clusters", command!("mcdns clusters")))
         } else if self.facts.has_default_imports() {
             return None;
         } else {
             let why = format!("the ServiceImports of cluster {cluster} have not been read");
             let help = "check that the cluster is reachable and has the MCS CRDs, and that mcdns may list them";
-            (Reason::ImportsUnread, "cluster", why, help)
+            (Reason::ImportsUnread, "cluster", why, help.into())
         };
         let finding = Finding::new(reason, format!("the default view of {zone} is not served: {why}"));
         Some(finding.field(format!("sources.clusterSet.{field}")).help(help))

@@ -3,10 +3,12 @@
 
 use mcdns_model::{
     ClusterName, Inventory, Locality, ObjectKey, ResourceKind, Scope,
-    check::{Finding, FindingCode, Reason, Severity, nearest, shorten},
+    check::{Finding, FindingCode, Help, Reason, Severity, nearest, shorten},
     collections::SortedSet,
+    command,
     discovery::SourceKind,
     health::{ClusterPhase, Health, describe_reason},
+    help,
     traffic::PoolState,
 };
 
@@ -63,13 +65,14 @@ impl Inspector<'_> {
         let model = self.facts.model();
         let states = &self.facts.clusters().states;
         let warning = |message: &str| Finding::new(Reason::ExportsUnread, message).with_severity(Severity::Warning);
-        let join = |name: &ClusterName| format!("run `mcdns join {name}` with the control plane as the host");
+        let join =
+            |name: &ClusterName| help!("run {} with the control plane as the host", command!("mcdns join {}", name));
         let mut exports = model.discovered.values().flat_map(Discovered::exports);
         if model.known_exports.is_empty() && !exports.any(|one| one.export.source == SourceKind::Flomesh) {
             let unjoined = states.iter().find(|(_, state)| state.fact().inventory == Some(Inventory::Flomesh));
             return Vec::from_iter(unjoined.map(|(name, _)| {
                 warning("no cluster of ErieCanal or FSM is read, so their exports have no names")
-                    .help(format!("{}, and likewise for each other exporting cluster", join(name)))
+                    .help(help!("{}, and likewise for each other exporting cluster", join(name)))
             }));
         }
         let used =
@@ -82,9 +85,9 @@ impl Inspector<'_> {
                            are unready, and may outlast their Services";
             let help = match &state.site {
                 Some(site) if state.fact().inventory != Some(Inventory::Flomesh) => {
-                    format!("{}; site {site} does not report all its exports", join(name))
+                    help!("{}; site {site} does not report all its exports", join(name))
                 }
-                _ if state.is_from_file() => format!("add its objects in members/{name}/"),
+                _ if state.is_from_file() => help!("add its objects in members/{name}/"),
                 _ => join(name),
             };
             warning(message).help(help).with_subject(model.cluster_subject(key)).at_origin(state.object.origin.as_ref())
@@ -132,12 +135,14 @@ impl Inspector<'_> {
         let request = self.facts.asked_cordons().get(name);
         let help = match request {
             Some(false) => return Some(overridden_cordon(name)),
-            Some(true) => format!("to undo that, at each replica: `mcdns uncordon {name} --admin ADDR:PORT`"),
+            Some(true) => {
+                help!("to undo that, at each replica: {}", command!("mcdns uncordon {}", name).at_one_server())
+            }
             None if !state.cordoned => return None,
             _ if state.is_from_file() || state.fact().inventory.is_some() => {
-                "to undo that, remove the annotation mcdns.io/cordon".to_owned()
+                "to undo that, remove the annotation mcdns.io/cordon".into()
             }
-            _ => format!("to undo that, run `mcdns uncordon {name}`"),
+            _ => help!("to undo that, run {}", command!("mcdns uncordon {}", name)),
         };
         let exception = self.facts.cluster_set().map(|options| {
             format!(", except for names in {} that have a ClusterSetIP or no other exporter", options.zone)
@@ -181,7 +186,7 @@ impl ClusterState {
 
 fn overridden_cordon(name: &str) -> Finding {
     let finding = Finding::new(FindingCode::ClusterCordoned, "the cluster is cordoned, but not at this replica");
-    let help = format!("to undo that, at each replica: `mcdns cordon {name} --admin ADDR:PORT`");
+    let help = help!("to undo that, at each replica: {}", command!("mcdns cordon {}", name).at_one_server());
     finding.field("metadata.annotations[mcdns.io/cordon]").help(help)
 }
 
@@ -234,14 +239,16 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Finding>
         _ => "",
     };
     let mut help = match (&state.site, &cluster.probe_failure, cluster.inventory) {
-        (Some(site), ..) => format!("run `mcdns status --context CONTEXT` for site {site}, which reads this cluster"),
-        (_, Some(failure), _) => failure.help.to_string(),
-        _ if state.is_from_file() => "repair it, and set its Ready condition to True in its file".to_owned(),
-        (.., Some(inventory)) => format!("look for the cause in its status in {}", inventory.as_str()),
-        _ => format!("find the cause with `kubectl describe kubefedcluster {name} -n {namespace}`"),
+        (Some(site), ..) => {
+            help!("run {} for site {site}, which reads this cluster", command!("mcdns status --context CONTEXT"))
+        }
+        (_, Some(failure), _) => Help::clone(&failure.help),
+        _ if state.is_from_file() => "repair it, and set its Ready condition to True in its file".into(),
+        (.., Some(inventory)) => help!("look for the cause in its status in {}", inventory.as_str()),
+        _ => help!("find the cause with {}", command!("kubectl describe kubefedcluster {} -n {}", name, namespace)),
     };
     if is_kept {
-        help.push_str("; until then, its last known addresses are used, for at most 24 hours");
+        help.push_clause("until then, its last known addresses are used, for at most 24 hours");
     }
     let finding = Finding::new(Reason::ClusterNotReady, format!("{problem}{check}")).help(help);
     // Argo CD lists a cluster as a Secret, which has no conditions.
@@ -272,6 +279,11 @@ fn unobserved(name: &ClusterName, state: &ClusterState, records: usize) -> Optio
         None if state.is_from_file() => Some(
             finding.help(format!("add members/{name}/ (it may be empty), or a FederatedServiceStatus that names it")),
         ),
-        None => Some(finding.help("restore the connection to its API server; `mcdns findings` shows the error")),
+        None => {
+            Some(finding.help(help!(
+                "restore the connection to its API server; {} shows the error",
+                command!("mcdns findings")
+            )))
+        }
     }
 }

@@ -55,7 +55,7 @@ fn ready(domain: &str, fault: Option<&Finding>) -> RecordCondition {
             };
             let field = if finding.code == FindingCode::WrongObject { finding.field.as_ref() } else { None };
             let field = field.map_or_else(String::new, |field| format!("{field}: "));
-            let help = finding.help.as_ref().map_or_else(String::new, |help| format!("; {help}"));
+            let help = finding.help.as_deref().map_or_else(String::new, |help| format!("; {help}"));
             (reason, format!("{field}{}{help}", finding.message))
         }
     };

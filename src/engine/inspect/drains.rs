@@ -7,6 +7,7 @@ use mcdns_model::{
     Object, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     check::{Finding, Reason, Severity},
     collections::SortedSet,
+    command, help,
     traffic::{Confirmation, Drain, DrainEffect, DrainFacts, DrainPhase, DrainStatus},
 };
 
@@ -131,9 +132,10 @@ fn with_undrain_help(finding: Finding, drain: &Drain) -> Finding {
         return finding;
     }
     let for_typo = finding.help.clone().unwrap_or_default();
-    finding.help(format!(
-        "run `mcdns undrain {}` if that cluster has left; only if it is a typo: {for_typo}",
-        drain.cluster
+    finding.help(help!(
+        "run {} if that cluster has left; only if it is a typo: {}",
+        command!("mcdns undrain {}", drain.cluster),
+        for_typo
     ))
 }
 

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use mcdns_model::{
     ClusterName, NamespacedName, ObjectKey, RecordId, ResourceKind, Timestamp,
-    check::{Finding, FindingCode, Reason, Severity},
+    check::{Finding, FindingCode, Help, Reason, Severity},
     collections::CollectBTree as _,
+    command, help,
     traffic::{
         Failback, Policy,
         failback::{Pin, PinEffect, PinStatus},
@@ -127,7 +128,7 @@ impl<'a> Inspector<'a> {
         }
         let unmatched = abridged_list(unmatched.into_iter().map(ToString::to_string), ", ");
         let message = format!("{unmatched} ends no pin; the pin in force is {}", in_force.id);
-        let help = format!("when the preferred tier has the current data, {}", self.failback_command(name, in_force));
+        let help = help!("when the preferred tier has the current data, {}", self.failback_command(name, in_force));
         let finding = Finding::new(Reason::IneffectiveField, message).field("spec.failover.resume");
         Some(finding.with_severity(Severity::Info).help(help))
     }
@@ -139,12 +140,10 @@ impl<'a> Inspector<'a> {
         let pinned = describe_pin(pin);
         if let Some(dispute) = self.dispute(status) {
             let message = format!("{dispute}; {workload} {pinned}");
-            let help = format!(
-                "if {pools} has the current data, run `mcdns pin {} -n {} --to {}` at the site that serves the earlier \
-                 tier; otherwise {command}",
-                policy.name,
-                policy.namespace,
-                pin.pools.first()?
+            let help = help!(
+                "if {pools} has the current data, run {} at the site that serves the earlier tier; otherwise {}",
+                command!("mcdns pin {} -n {} --to {}", policy.name, policy.namespace, pin.pools.first()?),
+                command
             );
             return Some(Finding::new(Reason::PinDisputed, message).with_severity(Severity::Error).help(help));
         }
@@ -157,26 +156,28 @@ impl<'a> Inspector<'a> {
                 };
                 let message =
                     format!("{workload} has no address: pin {} keeps it on {pools}, where it {state}", pin.id);
-                let help = format!("restore it in {pools}; only if an earlier tier has the current data, {command}");
+                let help = help!("restore it in {pools}; only if an earlier tier has the current data, {}", command);
                 Some(Finding::new(Reason::PinWithoutPool, message).with_severity(Severity::Error).help(help))
             }
             PinEffect::Active => {
                 let message = format!("the failback is waiting: {workload} {pinned}");
-                let help = format!(
-                    "when the preferred tier has the current data, {command}; to keep {pools} as the primary, first move \
-                     its tier to the front of spec.failover.tiers at every site"
+                let help = help!(
+                    "when the preferred tier has the current data, {}; to keep {pools} as the primary, first move its \
+                     tier to the front of spec.failover.tiers at every site",
+                    command
                 );
                 Some(Finding::new(Reason::FailbackWaiting, message).with_severity(Severity::Warning).help(help))
             }
             PinEffect::Void => {
                 let message = format!("{workload} {pinned}, which is the first tier now");
-                let help = match self.describe_other_tiers(policy) {
+                let condition = match self.describe_other_tiers(policy) {
                     Some(difference) => format!(
                         "{difference}, so the pin may still be needed there; give every site the same tiers, and only \
-                         then {command}"
+                         then"
                     ),
-                    None => format!("the pin applies again if the tiers are reordered; to end it, {command}"),
+                    None => "the pin applies again if the tiers are reordered; to end it,".to_owned(),
                 };
+                let help = help!("{condition} {}", command);
                 Some(Finding::new(Reason::PinVoid, message).with_severity(Severity::Info).help(help))
             }
             PinEffect::Refused | PinEffect::Ended => None,
@@ -207,17 +208,18 @@ impl<'a> Inspector<'a> {
         let request = policy.failover.pin.as_ref()?;
         let newest = self.pins_of(name, policy).iter().map(|status| status.pin.created).max();
         let (why, help) = match newest {
-            Some(time) if time > request.time && self.facts.now().is_some_and(|now| now < time) => {
-                (format!("another pin has a time in the future, {}", time.to_utc()), "write a later time than that")
-            }
+            Some(time) if time > request.time && self.facts.now().is_some_and(|now| now < time) => (
+                format!("another pin has a time in the future, {}", time.to_utc()),
+                "write a later time than that".into(),
+            ),
             Some(time) if time >= request.time => return None,
             _ if policy.failover.failback != Failback::Manual => {
-                ("the failback is automatic".to_owned(), "set `failback: Manual`, or remove the pin")
+                ("the failback is automatic".to_owned(), help!("set `failback: Manual`, or remove the pin"))
             }
             _ if is_known_pool(self.facts, policy, &request.cluster) => return None,
             _ => (
                 format!("{} is no member and no external target", request.cluster),
-                "correct the name; `mcdns clusters` lists the members",
+                help!("correct the name; {} lists the members", command!("mcdns clusters")),
             ),
         };
         let finding = Finding::new(Reason::PinIgnored, format!("is ignored, because {why}")).field("spec.failover.pin");
@@ -271,11 +273,11 @@ impl<'a> Inspector<'a> {
         Some(format!("site {refusing} has kept serving an earlier tier, and site {pinned} has not"))
     }
 
-    fn failback_command(&self, policy: &NamespacedName, pin: &Pin) -> String {
+    fn failback_command(&self, policy: &NamespacedName, pin: &Pin) -> Help {
         if self.facts.policy_object(policy).is_some_and(|object| object.origin.is_some()) {
-            format!("write `resume: {}` in spec.failover", pin.id)
+            format!("write `resume: {}` in spec.failover", pin.id).into()
         } else {
-            format!("run `mcdns failback {} -n {}`", policy.name, policy.namespace)
+            help!("run {}", command!("mcdns failback {} -n {}", policy.name, policy.namespace))
         }
     }
 }

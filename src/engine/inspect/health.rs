@@ -5,8 +5,9 @@
 
 use mcdns_model::{
     ClusterName, ObjectRef, RecordId,
-    check::{Cause, Finding, Reason, Severity, shell_word},
+    check::{Cause, Finding, Reason, Severity},
     collections::StableSort as _,
+    command, help,
     traffic::{Policy, PoolState, Weights},
 };
 
@@ -37,9 +38,10 @@ impl Inspector<'_> {
                 let has_set = pools.iter().any(|pool| pool.object.as_deref() == Some(key));
                 let names = if has_set { view.claimed_names(key) } else { view.summary_of(key)?.names };
                 let name = names.iter().find(|name| view.supplies(key, name))?;
-                let name = shell_word(&name.to_string());
-                let action = finding.help.as_deref().unwrap_or("restore it there");
-                let help = format!("{action}; `mcdns explain {name}` shows the reason for each cluster");
+
+                let action = finding.help.clone().unwrap_or_else(|| "restore it there".into());
+                let help =
+                    help!("{}; {} shows the reason for each cluster", action, command!("mcdns explain {}", name));
                 Some(finding.help(help).with_subject(key).at_origin(origin_of(view.facts.record_object(key))))
             });
             found.collect()
@@ -108,10 +110,10 @@ impl Inspector<'_> {
         };
         let help = finding.help.take().unwrap_or_else(|| {
             let workload = format!("{}/{}", key.workload_kind().as_str().to_lowercase(), key.name.name);
-            let command = format!("mcdns explain {workload} -n {}", key.name.namespace);
-            format!("repair one of its clusters; `{command}` shows the state of each")
+            let command = command!("mcdns explain {} -n {}", workload, key.name.namespace);
+            help!("repair one of its clusters; {} shows the state of each", command)
         });
-        finding.help = Some(format!("{action}{help}"));
+        finding.help = Some(help!("{action}{}", help));
         // A lost or cordoned cluster must not hide that the workload has failed in another one.
         let own_faults = [PoolState::NoReadyEndpoint, PoolState::HealthCheckFailing, PoolState::HopDown];
         let own = pools
@@ -188,7 +190,7 @@ impl Inspector<'_> {
         let why = causes.iter().filter_map(|pool| Some(pool.fault?.brief().about(&pool.id.to_string())));
         let finding =
             Finding::new(reason, format!("{what}{}", abridged_list(why, "; "))).with_severity(Severity::Warning);
-        let help = if worst == PoolState::FailbackDelayed { self.failback_help(key) } else { None };
+        let help = if worst == PoolState::FailbackDelayed { self.failback_help(key).map(Into::into) } else { None };
         Some(Finding { cause: lost_cluster(causes), help, ..finding })
     }
 

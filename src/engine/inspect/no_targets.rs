@@ -2,8 +2,10 @@
 
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, WorkloadKind,
-    check::{Finding, Reason, shell_word},
+    check::{Finding, Help, Reason},
+    command,
     discovery::UNREADY_ANNOTATION,
+    help,
     steering::Terms,
     traffic::{PoolState, WhenNone},
 };
@@ -65,29 +67,39 @@ impl Inspector<'_> {
         }
         let message = format!("no cluster has the {kind} with the label {}", selector.to_query());
         let NamespacedName { namespace, name } = &key.name;
-        let arguments =
-            format!("-n {namespace} label --overwrite {} {name} {}", kind.to_lowercase(), selector.label_arguments());
-        let commands =
-            clusters.iter().take(MAX_COMMANDS).map(|cluster| format!("`kubectl --context {cluster} {arguments}`"));
-        let commands = commands.collect::<Vec<_>>().join(", ");
+        let mut commands = Help::default();
+        for cluster in clusters.iter().take(MAX_COMMANDS) {
+            let label = command!(
+                "kubectl --context {} -n {} label --overwrite {} {}",
+                cluster,
+                namespace,
+                kind.to_lowercase(),
+                name
+            );
+            commands.push(if commands.is_empty() { "" } else { ", " });
+            commands.push(label.with_arguments(selector.label_arguments()));
+        }
         let others = if clusters.len() > MAX_COMMANDS { ", and likewise in the others" } else { "" };
-        Finding::new(Reason::NoUsableTarget, message).help(format!(
-            "a record needs the namespace and the name of its {kind}; if that is {}, label it in each cluster that has \
-             it: run {commands}{others}",
-            key.name
+        Finding::new(Reason::NoUsableTarget, message).help(help!(
+            "a record needs the namespace and the name of its {kind}; if that is {namespace}/{name}, label it in each \
+             cluster that has it: run {}{others}",
+            commands
         ))
     }
 
-    fn general_help(&self, key: &RecordId, state: &RecordState) -> String {
+    fn general_help(&self, key: &RecordId, state: &RecordState) -> Help {
         let Some(first) = state.claims().first() else {
-            return format!("`mcdns explain {}` shows why it has no name", key.name);
+            return help!("{} shows why it has no name", command!("mcdns explain {}", key.name));
         };
-        let name = shell_word(&first.name.to_string());
+        let name = &first.name;
         if self.traffic.failbacks().pin_in_force(key).is_some() {
-            return format!("promote or repair the pinned cluster; `mcdns explain {name}` shows its state");
+            return help!(
+                "promote or repair the pinned cluster; {} shows its state",
+                command!("mcdns explain {}", name)
+            );
         }
         let advice = self.layer.model().workload(key).and_then(|workload| self.idle_advice(workload));
-        format!("`mcdns explain {name}` shows the reason for each cluster{}", advice.unwrap_or_default())
+        help!("{} shows the reason for each cluster{}", command!("mcdns explain {}", name), advice.unwrap_or_default())
     }
 
     /// Returns further help for a workload that has a load balancer without a ready endpoint.
@@ -118,10 +130,14 @@ fn pending_finding(key: &RecordId, cluster: &ClusterName, terms: Terms) -> Findi
     let kind = key.workload_kind();
     let may_have_other_type = terms == Terms::RecordObject && kind == WorkloadKind::Service;
     let advice = if may_have_other_type { "the Service needs the type LoadBalancer; " } else { "" };
-    Finding::new(Reason::NoUsableTarget, message).help(format!(
-        "{advice}if this lasts, `kubectl --context {cluster} describe {} {} -n {}` shows why it gets no address",
-        kind.as_str().to_lowercase(),
-        key.name.name,
-        key.name.namespace
+    Finding::new(Reason::NoUsableTarget, message).help(help!(
+        "{advice}if this lasts, {} shows why it gets no address",
+        command!(
+            "kubectl --context {} describe {} {} -n {}",
+            cluster,
+            kind.as_str().to_lowercase(),
+            key.name.name,
+            key.name.namespace
+        )
     ))
 }

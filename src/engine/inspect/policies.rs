@@ -237,11 +237,12 @@ impl<'a> Inspector<'a> {
             let rule = "the record must be in the policy's namespace";
             (format!("there is no {target}"), &[target.workload_kind()][..], rule)
         };
-        let mut workloads = kinds.iter().map(|&kind| WorkloadRef { kind, name: target.name.clone() });
-        let help = match workloads.find(|workload| self.is_discovered(workload)) {
-            Some(workload) => format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str()),
-            None => format!("check the spelling; {rule}"),
-        };
+        let workloads = kinds.iter().map(|&kind| WorkloadRef { kind, name: target.name.clone() });
+        let cures: Vec<_> = workloads
+            .filter(|workload| self.is_discovered(workload))
+            .map(|workload| format!("to cover the discovered {workload}, write `kind: {}`", workload.kind.as_str()))
+            .collect();
+        let help = if cures.is_empty() { format!("check the spelling; {rule}") } else { cures.join("; ") };
         warning(Reason::PolicyTargetMissing, message).help(help)
     }
 

@@ -13,6 +13,7 @@ use mcdns_model::{
     NamespacedName, Timestamp,
     check::{Finding, Reason},
     collections::{SortedMap, SortedSet},
+    command, help,
     turns::in_turns,
 };
 use serde::{Deserialize, Serialize};
@@ -173,8 +174,9 @@ fn finding(domain: &str, names: &SortedSet<(&Arc<str>, &OwnerName)>) -> Finding 
         listed.push(format!("and {} more", names.len() - MAX_LISTED));
     }
     let message = format!("an edit of Domain {domain} denies names that were served: {}", listed.join(", "));
-    Finding::new(Reason::EditDeniesNames, message).help(
-        "undo the edit, or admit the names again; `mcdns findings` shows what each object needs. If you meant to \
-         remove them, this error ends an hour after the edit",
-    )
+    Finding::new(Reason::EditDeniesNames, message).help(help!(
+        "undo the edit, or admit the names again; {} shows what each object needs. If you meant to remove them, this \
+         error ends an hour after the edit",
+        command!("mcdns findings")
+    ))
 }

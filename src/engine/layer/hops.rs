@@ -10,9 +10,11 @@ use std::sync::Arc;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
-    check::{Finding, Reason, Severity, shell_word},
+    check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
+    command,
     export::{Export, Hop, HopState, Path},
+    help,
     steering::Target,
     traffic::{Pool, PoolSet, pool_label},
 };
@@ -143,12 +145,12 @@ impl Context<'_> {
             findings.extend(self.down_hops(workload, pool).map(|why| {
                 let message =
                     format!("{} stays in the answer because no other cluster can serve, but {why}", pool.label());
-                Finding::new(Reason::HopDown, message).help(format!(
-                    "`mcdns explain {}` shows the path to the Pods in each cluster",
-                    computed
-                        .claims
-                        .first()
-                        .map_or_else(|| "NAME".to_owned(), |claim| shell_word(&claim.name.to_string()))
+                Finding::new(Reason::HopDown, message).help(help!(
+                    "{} shows the path to the Pods in each cluster",
+                    command!(
+                        "mcdns explain {}",
+                        computed.claims.first().map_or_else(|| "NAME".to_owned(), |claim| claim.name.to_string())
+                    )
                 ))
             }));
         }

@@ -6,6 +6,7 @@
 
 use mcdns_model::{
     check::{Finding, Reason, Severity},
+    command, help,
     traffic::Pool,
     view::{AddressRange, View, is_private},
 };
@@ -34,13 +35,17 @@ impl Context<'_> {
         let fix = if private.iter().all(|cluster| public.contains(cluster)) {
             "one load balancer lists both kinds; make it list only one, at Hetzner with the Service annotation \
              load-balancer.hetzner.cloud/disable-private-ingress: \"true\""
+                .into()
         } else {
-            "correct the wrong load balancer, or finish the move; until then, `mcdns drain CLUSTER --namespace \
-             NAMESPACE --record WORKLOAD` moves a cluster's traffic"
+            help!(
+                "correct the wrong load balancer, or finish the move; until then, {} moves a cluster's traffic",
+                command!("mcdns drain CLUSTER --namespace NAMESPACE --record WORKLOAD")
+            )
         };
-        let help = format!(
-            "{fix}; or serve a view whose `addresses` are those that your clients can reach: [private], [public] or \
-             [private, public]"
+        let help = help!(
+            "{}; or serve a view whose `addresses` are those that your clients can reach: [private], [public] or \
+             [private, public]",
+            fix
         );
         Some(Finding::new(Reason::MixedAddresses, message).with_severity(Severity::Warning).help(help))
     }

@@ -7,7 +7,12 @@ use std::{
 };
 
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::{ClusterName, check::OneLine, units::TimeSpan};
+use mcdns_model::{
+    ClusterName,
+    check::{HasHelp, Help, OneLine},
+    command, help,
+    units::TimeSpan,
+};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use utoipa::ToSchema;
@@ -84,7 +89,7 @@ pub struct UncheckedWarning {
     /// What would happen.
     pub message: String,
     /// What to do about it.
-    pub help: String,
+    pub help: Help,
 }
 
 /// How long changes would wait for the rate limits of one account, if nothing else uses it.
@@ -194,11 +199,17 @@ pub enum SimulatedOutcome {
 
 /// A cluster or region that the federation does not have.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("there is no {kind} {}\n  help: {}", OneLine(.name), OneLine(.help))]
+#[error("there is no {kind} {}", OneLine(.name))]
 pub struct UnknownLocation {
     pub(super) kind: &'static str,
     pub(super) name: String,
     pub(super) help: String,
+}
+
+impl HasHelp for UnknownLocation {
+    fn helps(&self) -> Vec<Help> {
+        vec![self.help.as_str().into()]
+    }
 }
 
 impl UnknownLocation {
@@ -237,26 +248,30 @@ impl Simulation {
         };
         let by_status = "only the readiness of the cluster shows the failure, and a grace period follows";
         let by_status_help = match &self.member_checks.missing[..] {
-            [] => POLICY.to_owned(),
-            [member] => format!("add a check with `mcdns join {member} --check URL`, or {POLICY}"),
-            members => format!("add checks to {} with `mcdns join NAME --check URL`, or {POLICY}", members.join(", ")),
+            [] => POLICY.into(),
+            [member] => help!("add a check with {}, or {POLICY}", command!("mcdns join {} --check URL", member)),
+            members => help!(
+                "add checks to {} with {}, or {POLICY}",
+                members.join(", "),
+                command!("mcdns join NAME --check URL")
+            ),
         };
         let mut warnings = Vec::new();
-        warnings.extend(self.unchecked_warning(Detection::Undetected, &undetected, POLICY));
-        warnings.extend(self.unchecked_warning(Detection::ClusterStatus, by_status, &by_status_help));
+        warnings.extend(self.unchecked_warning(Detection::Undetected, &undetected, POLICY.into()));
+        warnings.extend(self.unchecked_warning(Detection::ClusterStatus, by_status, by_status_help));
         warnings.extend(self.member_checks.unusable.iter().map(|(member, reason)| UncheckedWarning {
             message: format!("the check of {member} does not count: {reason}"),
-            help: "give it a URL that only this cluster answers, and that mcdns can resolve and may probe".to_owned(),
+            help: "give it a URL that only this cluster answers, and that mcdns can resolve and may probe".into(),
         }));
         warnings
     }
 
-    fn unchecked_warning(&self, detection: Detection, effect: &str, help: &str) -> Option<UncheckedWarning> {
+    fn unchecked_warning(&self, detection: Detection, effect: &str, help: Help) -> Option<UncheckedWarning> {
         let is_unchecked = |name: &&SimulatedName| name.detection == Some(detection) && name.member_check.is_none();
         let count = SimulatedName::count(self.names.iter().filter(is_unchecked));
         let names = if count == 1 { "name" } else { "names" };
         let message = format!("no health check would notice the failure for {count} {names}: {effect}");
-        (count > 0).then(|| UncheckedWarning { message, help: help.to_owned() })
+        (count > 0).then_some(UncheckedWarning { message, help })
     }
 }
 

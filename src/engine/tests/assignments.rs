@@ -53,7 +53,7 @@ fn contest(name: &str, rules: Option<&str>, records_holder: bool) -> Federation 
 
 fn help(server: &Federation) -> String {
     let mut findings = server.engine.inspect().problems().into_iter();
-    findings.find(|one| one.reason == Reason::NameClaimed).and_then(|one| one.help).expect("a conflict")
+    findings.find(|one| one.reason == Reason::NameClaimed).and_then(|one| one.help).expect("a conflict").to_string()
 }
 
 /// Edits the rules as the text says.

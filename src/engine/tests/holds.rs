@@ -61,7 +61,7 @@ fn released_by_domain(checksum: &str) -> Observation {
 fn checksum(federation: &Federation) -> String {
     let finding =
         federation.engine.inspect().diagnose().into_iter().find(|finding| finding.reason == Reason::DeletionHeld);
-    let help = finding.and_then(|one| one.help).expect("a held loss says how to release it");
+    let help = finding.and_then(|one| one.help).expect("a held loss says how to release it").to_string();
     help.split("mcdns.io/release=").nth(1).and_then(|rest| rest.split(' ').next()).expect("a checksum").to_owned()
 }
 
@@ -259,7 +259,8 @@ fn a_held_domain_is_removed_with_its_last_record() {
 fn without_a_domain_the_annotation_of_a_cluster_releases_a_hold() {
     let (mut federation, _) = federation(10);
     federation.load(vec![gone(domain("galactic", "example.com").key)]);
-    let help = federation.engine.inspect().diagnose().into_iter().find_map(|one| one.help).expect("a held loss");
+    let help =
+        federation.engine.inspect().diagnose().into_iter().find_map(|one| one.help).expect("a held loss").to_string();
     assert!(help.contains("what was deleted; if that is intended: run `kubectl annotate kubefedcluster c1 "), "{help}");
     assert!(federation.engine.guard().held_members()["c1"].message.contains("Domain"));
     let checksum = checksum(&federation);

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Severity;
+use super::{CommandFlags, Help, Severity};
 use crate::Timestamp;
 
 /// The most problems that one check lists, unless all are asked for.
@@ -35,7 +35,8 @@ pub struct Check {
     /// That of its worst problem.
     pub verdict: Verdict,
     /// What was found; may be empty.
-    pub summary: String,
+    #[schema(value_type = String)]
+    pub summary: Help,
     /// Whether the check could not run, or only in part.
     #[serde(default, rename = "skipped", skip_serializing_if = "std::ops::Not::not")]
     pub is_skipped: bool,
@@ -53,7 +54,8 @@ pub struct Problem {
     /// The cause.
     pub message: String,
     /// What to do next.
-    pub help: String,
+    #[schema(value_type = String)]
+    pub help: Help,
     /// The reason of its finding, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
@@ -104,7 +106,7 @@ impl From<Severity> for Verdict {
 
 impl Problem {
     /// A problem without a reason or consequences.
-    pub fn new(verdict: Verdict, message: impl Into<String>, help: impl Into<String>) -> Self {
+    pub fn new(verdict: Verdict, message: impl Into<String>, help: impl Into<Help>) -> Self {
         Self {
             verdict,
             message: message.into(),
@@ -118,7 +120,7 @@ impl Problem {
 
 impl Check {
     /// A check that passes.
-    pub fn new(name: impl Into<String>, summary: impl Into<String>) -> Self {
+    pub fn new(name: impl Into<String>, summary: impl Into<Help>) -> Self {
         Self {
             name: name.into(),
             verdict: Verdict::Ok,
@@ -130,13 +132,21 @@ impl Check {
     }
 
     /// A check that could not run. The summary says why.
-    pub fn skipped(name: impl Into<String>, summary: impl Into<String>) -> Self {
+    pub fn skipped(name: impl Into<String>, summary: impl Into<Help>) -> Self {
         Self { is_skipped: true, ..Self::new(name, summary) }
     }
 
     /// Adds a problem, unless its verdict is ok.
-    pub fn add(&mut self, verdict: Verdict, message: impl Into<String>, help: impl Into<String>) {
+    pub fn add(&mut self, verdict: Verdict, message: impl Into<String>, help: impl Into<Help>) {
         self.push(Problem::new(verdict, message, help));
+    }
+
+    /// Adds flags to the commands that it recommends.
+    pub fn add_flags(&mut self, flags: &CommandFlags) {
+        self.summary = self.summary.with_flags(flags);
+        for problem in &mut self.problems {
+            problem.help = problem.help.with_flags(flags);
+        }
     }
 
     /// Like [`Check::add`].

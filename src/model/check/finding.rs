@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 
 use mcdns_dns::OwnerName;
 
-use super::{FindingCode, OneLine, Reason, Severity};
+use super::{FindingCode, Help, OneLine, Reason, Severity};
 use crate::{NamespacedName, ObjectKey, ObjectRef, Origin, RecordId, ResourceKind, Scope};
 
 /// Maximum number of lines that [`hints`] returns.
@@ -47,7 +47,7 @@ pub struct Finding {
     pub message: String,
     /// What to do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub help: Option<String>,
+    pub help: Option<Help>,
     /// The object concerned, if it can be identified.
     #[serde(skip)]
     pub subject: Option<ObjectRef>,
@@ -203,7 +203,7 @@ impl Finding {
 
     /// Adds what to do about it.
     #[must_use]
-    pub fn help(mut self, help: impl Into<String>) -> Self {
+    pub fn help(mut self, help: impl Into<Help>) -> Self {
         self.help = Some(help.into());
         self
     }
@@ -223,9 +223,17 @@ impl Finding {
 
     /// Returns the field, message and help as the message of a condition or an Event.
     pub fn summary(&self) -> String {
+        self.summary_with_commands().as_str().to_owned()
+    }
+
+    /// Like [`Finding::summary`], for a reader who may run its commands.
+    pub fn summary_with_commands(&self) -> Help {
         let field = self.field.as_ref().map_or_else(String::new, |field| format!("{field}: "));
-        let help = self.help.as_ref().map_or_else(String::new, |help| format!("; {help}"));
-        format!("{field}{}{help}", self.message)
+        let mut summary = Help::from(format!("{field}{}", self.message));
+        if let Some(help) = &self.help {
+            summary.push_clause(help);
+        }
+        summary
     }
 
     /// Whether a person reads the same in both, whatever their typed subjects and reasons.
@@ -236,9 +244,22 @@ impl Finding {
     }
 
     /// Renders it on one line, with its help.
-    fn one_line(&self) -> String {
+    pub fn one_line(&self) -> String {
         let help = self.help.as_ref().map_or_else(String::new, |help| format!("; {}", OneLine(help)));
         format!("{}{help}", Finding { help: None, ..self.clone() })
+    }
+
+    /// Renders it like `Display`, but passes its severity and code through `paint`.
+    pub fn render(&self, paint: impl FnOnce(String) -> String) -> String {
+        let mut parts = Vec::new();
+        if let Some(Place { file, line, column }) = &self.place {
+            let numbers = [line, column].into_iter().filter(|number| **number > 0).map(ToString::to_string);
+            parts.push([OneLine(file).to_string()].into_iter().chain(numbers).collect::<Vec<_>>().join(":"));
+        }
+        parts.push(paint(format!("{}[{}]", self.severity, self.code.as_str())));
+        let texts = [self.object.as_deref(), self.field.as_deref(), Some(&self.message)];
+        parts.extend(texts.into_iter().flatten().map(|text| OneLine(text).to_string()));
+        parts.join(": ") + &self.help.as_ref().map(Help::line).unwrap_or_default()
     }
 
     /// Returns the subject's key, if it is one object of a supported kind.
@@ -270,28 +291,7 @@ impl Finding {
 /// `file:line:column: severity[code]: object: field: message`, and the help on a line of its own.
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(place) = &self.place {
-            write!(f, "{}:", OneLine(&place.file))?;
-            if place.line > 0 {
-                write!(f, "{}:", place.line)?;
-            }
-            if place.column > 0 {
-                write!(f, "{}:", place.column)?;
-            }
-            f.write_str(" ")?;
-        }
-        write!(f, "{}[{}]: ", self.severity, self.code.as_str())?;
-        if let Some(object) = &self.object {
-            write!(f, "{}: ", OneLine(object))?;
-        }
-        if let Some(field) = &self.field {
-            write!(f, "{}: ", OneLine(field))?;
-        }
-        write!(f, "{}", OneLine(&self.message))?;
-        if let Some(help) = &self.help {
-            write!(f, "\n  help: {}", OneLine(help))?;
-        }
-        Ok(())
+        f.write_str(&self.render(|tag| tag))
     }
 }
 

@@ -79,8 +79,9 @@ pub fn escape_invisible(text: &str) -> Cow<'_, str> {
 
 /// Quotes an argument for a POSIX shell, unless it has only safe characters.
 pub fn shell_word(argument: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@".contains(character);
-    if !argument.is_empty() && argument.chars().all(is_plain) {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@=".contains(character);
+    // Zsh expands a word that begins with `=`.
+    if !argument.is_empty() && !argument.starts_with('=') && argument.chars().all(is_plain) {
         return argument.to_owned();
     }
     format!("'{}'", argument.replace('\'', r"'\''"))

@@ -23,7 +23,7 @@ impl Mistake {
 
     /// Returns it as a finding.
     pub fn finding(self, reason: impl Into<Reason>, severity: Severity) -> Finding {
-        Finding { severity, help: self.help, ..Finding::new(reason, self.message) }
+        Finding { severity, help: self.help.map(Into::into), ..Finding::new(reason, self.message) }
     }
 }
 

@@ -2,7 +2,9 @@
 
 mod code;
 mod columns;
+mod command;
 mod finding;
+mod help;
 mod limit;
 mod messages;
 mod reason;
@@ -13,7 +15,9 @@ pub mod mistakes;
 
 pub use code::{FindingCode, Severity};
 pub use columns::{EventRule, OutageRank, Topic};
+pub use command::{Command, CommandFlags};
 pub use finding::{Cause, Finding, Place, Retained, hints};
+pub use help::{ErrorWithHelp, HasHelp, Help, HelpPart, HelpWriter, with_help};
 pub use limit::LimitedFindings;
 pub use messages::{OneLine, causes, escape_invisible, is_invisible, nearest, said, shell_word, shorten, suggestion};
 pub use reason::Reason;

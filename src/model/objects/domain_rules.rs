@@ -5,6 +5,8 @@ use std::sync::Arc;
 use mcdns_dns::OwnerName;
 use serde::{Deserialize, Serialize};
 
+use crate::check::Help;
+
 /// `namespaceRules` and `reserveServiceNames` of a Domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -37,7 +39,7 @@ pub struct InvalidRule {
     /// What is wrong.
     pub message: String,
     /// How to fix it.
-    pub help: Option<String>,
+    pub help: Option<Help>,
 }
 
 impl NamespaceRule {

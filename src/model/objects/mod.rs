@@ -21,7 +21,8 @@ pub use self::{
     routing::{EndpointEntry, Routing},
 };
 use crate::{
-    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, collections::SortedMap,
+    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, check::Help,
+    collections::SortedMap,
 };
 
 /// Domain (`multiclusterdns.kubefed.io/v1alpha1`), as written.
@@ -90,7 +91,7 @@ pub struct ProbeFailure {
     /// What has happened, in a sentence that names the cluster.
     pub message: Arc<str>,
     /// What to do.
-    pub help: Arc<str>,
+    pub help: Arc<Help>,
 }
 
 /// A cluster's readiness according to its inventory.

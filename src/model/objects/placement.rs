@@ -64,14 +64,14 @@ impl LabelSelector {
     }
 
     /// Returns the arguments of `kubectl label` that make an object match.
-    pub fn label_arguments(&self) -> String {
+    pub fn label_arguments(&self) -> Vec<String> {
         let argument = |one: &LabelRequirement| match one.operator {
             LabelOperator::In | LabelOperator::Exists => {
                 format!("{}={}", one.key, one.values.first().map_or("true", String::as_str))
             }
             LabelOperator::NotIn | LabelOperator::DoesNotExist => format!("{}-", one.key),
         };
-        self.requirements.iter().map(argument).collect::<Vec<_>>().join(" ")
+        self.requirements.iter().map(argument).collect()
     }
 }
 

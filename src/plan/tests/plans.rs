@@ -197,7 +197,7 @@ fn an_omitted_type_stays_as_it_is(
     #[case] after: &str,
 ) {
     let (zone, owner) = (OwnerName::parse("example.com").expect("a name"), name("foo"));
-    let omissions = [(owner.clone(), vec![Omission { types: vec![omitted], why: "unsupported".to_owned() }])].into();
+    let omissions = [(owner.clone(), vec![Omission::new(vec![omitted], "unsupported".to_owned())])].into();
     let options = PlanOptions::default();
     let plan =
         plan_with_omissions("memory", &zone, &current(existing), &desired(wanted), &omissions, [&owner], options);

@@ -10,7 +10,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::collections::StableSort as _;
 use mcdns_plan::{
     Change, Content, CurrentName, CurrentZone, Group, Infrastructure, Ownership, PlanOptions, RecordSet, SkipReason,
-    WantedName, plan_delegated_name,
+    Unpublishable, WantedName, plan_delegated_name,
 };
 
 use super::{Cuts, Delegation, is_cut};
@@ -46,7 +46,7 @@ impl Planner<'_> {
     /// Fails if the delegation is another writer's, would be hidden, or would break records that are in use.
     fn check(&self) -> Result<(), SkipReason> {
         if let Some(above) = self.cut.parent().and_then(|parent| self.existing_cut(parent)) {
-            return Err(SkipReason::occluded(&above));
+            return Err(Unpublishable::delegated(&above).into());
         }
         let is_foreign = |existing: &CurrentName, ownership: &Ownership| match ownership {
             Ownership::Ours => false,
@@ -198,6 +198,6 @@ impl Planner<'_> {
             infrastructure: Some(Infrastructure::Delegation),
         };
         let translation = self.publisher.translate(&wanted.into(), None);
-        translation.map(|one| one.group).map_err(|why| SkipReason::Unpublishable(why.0))
+        translation.map(|one| one.group).map_err(SkipReason::from)
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn flatten_blocked_fallbacks(
         let Some(mut above) = resolve_fallback(zone, source, wanted) else { continue };
         let why =
             format!("CNAME: another writer has {kind} records here, so the name gets the addresses of {}", above.owner);
-        desired.omissions.entry(wanted.owner.clone()).or_default().push(Omission { types: Vec::new(), why });
+        desired.omissions.entry(wanted.owner.clone()).or_default().push(Omission::new(Vec::new(), why));
         above.rrsets.retain(|rrset| type_family(rrset.record_type) == RecordType::A);
         (wanted.rrsets, wanted.targets, name.policy) = (above.rrsets, above.targets, None);
         wanted.unsettled = wanted.unsettled.take().or(above.unsettled);

@@ -43,7 +43,7 @@ fn hiding_cut(zone: &ZoneConfig, group: &Group, current: &CurrentZone) -> Option
         !is_glue && !stays_visible && !name.labels().any(is_lease_label)
     })?;
     let why = format!("{kind}: it would hide another writer's {name} {}; move or delete that", set.record_type);
-    Some(Omission { types: vec![kind], why })
+    Some(Omission::new(vec![kind], why))
 }
 
 /// Finds another writer's wildcard that this name hides. A wildcard matches only below the closest existing ancestor

@@ -3,7 +3,7 @@
 use mcdns_dns::RecordType;
 use mcdns_engine::NameAnnotations;
 use mcdns_model::{ClusterName, Routing, check::Severity, discovery::HOSTED_ZONE_PROPERTY};
-use mcdns_plan::{Desired, Group, Omission, SkipReason, WantedName, type_family};
+use mcdns_plan::{Desired, Group, Omission, Unpublishable, WantedName, type_family};
 
 use super::{
     DesiredRecords, Inputs,
@@ -11,7 +11,7 @@ use super::{
     named_targets::OldestTargets,
 };
 use crate::{
-    AnnotationRouter, Limitation, RatedLimitation, RoutedName, Translation, Unpublishable,
+    AnnotationRouter, Limitation, RatedLimitation, RoutedName, Translation,
     excess_addresses::with_fewer_addresses,
     limits::ZoneLimits,
     notices::{Notice, Obstacle},
@@ -194,7 +194,7 @@ impl Translator<'_> {
                     let has_addresses =
                         part.wanted.rrsets.iter().any(|one| type_family(one.record_type) == RecordType::A);
                     if has_addresses {
-                        Err(Unpublishable(why.clone()))
+                        Err(Unpublishable::new(why.clone()))
                     } else {
                         self.inputs.zone.publisher.translate(part, existing)
                     }
@@ -217,7 +217,7 @@ impl Translator<'_> {
         } else {
             *translated = fallback;
         }
-        translated.omissions.push(Omission { types: Vec::new(), why });
+        translated.omissions.push(Omission::new(Vec::new(), why));
         Some(notice)
     }
 
@@ -250,6 +250,5 @@ impl Translator<'_> {
 /// Returns why the provider cannot store a name's addresses as they are written.
 fn invalid_reason(omissions: &[Omission]) -> Option<&str> {
     let of_addresses = omissions.iter().find(|one| one.types.iter().any(|kind| type_family(*kind) == RecordType::A))?;
-    let is_occluded = SkipReason::Unpublishable(of_addresses.why.clone()).is_occluded();
-    (!is_occluded).then_some(&of_addresses.why)
+    (!of_addresses.is_occluded).then_some(&of_addresses.why)
 }

@@ -18,7 +18,7 @@ use mcdns_model::{
     Routing,
     collections::{CollectBTree as _, SortedMap, SortedSet},
 };
-use mcdns_plan::{Content, CurrentName, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet};
+use mcdns_plan::{Content, CurrentName, CurrentZone, Group, ManagerId, Mark, Ownership, RecordSet, Unpublishable};
 use sha2::{Digest, Sha256};
 
 use super::{
@@ -26,7 +26,7 @@ use super::{
     naming::{Naming, ownable_types},
     text::{labels_text, parse_labels},
 };
-use crate::{Unpublishable, records::name_servers};
+use crate::records::name_servers;
 
 /// TTL of ownership records in seconds: they are rarely queried.
 const MARK_TTL: Ttl = 300;
@@ -275,7 +275,7 @@ impl TxtRegistry {
     fn mark(&self, apex: &OwnerName, owner: &OwnerName, set: &RecordSet) -> Result<Mark, Unpublishable> {
         if !ownable_types().any(|ownable| ownable == set.record_type) {
             let message = format!("type {} cannot have ownership records", set.record_type);
-            return Err(Unpublishable(message));
+            return Err(Unpublishable::new(message));
         }
         let mut labels = BTreeMap::from([("owner".to_owned(), self.manager.to_string())]);
         let mut preferred = mark_name(&self.writing, apex, owner, set.record_type);
@@ -289,11 +289,10 @@ impl TxtRegistry {
             labels.insert(NAME_LABEL.to_owned(), owner.to_string());
             preferred = hashed_mark_name(apex, owner, set.record_type);
         }
-        let mark_name =
-            preferred.ok_or_else(|| Unpublishable("there is no room for its ownership record".to_owned()))?;
+        let mark_name = preferred.ok_or_else(|| Unpublishable::new("there is no room for its ownership record"))?;
         let mut text = labels_text(&labels);
         if let (Some(seal), true) = (&self.seal, self.write_encrypted) {
-            text = seal.seal(&text).map_err(|error| Unpublishable(error.to_string()))?;
+            text = seal.seal(&text).map_err(|error| Unpublishable::new(error.to_string()))?;
         }
         let mut mark = RecordSet::data(RecordType::TXT, MARK_TTL, [character_strings(&text)]);
         // If a provider holds several sets for a name, the ownership record has the same routing properties as its set.

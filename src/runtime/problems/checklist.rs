@@ -7,10 +7,11 @@ use std::cmp::Reverse;
 
 use mcdns_model::{
     check::{
-        Cause, FindingCode, Reason, Severity,
+        Cause, FindingCode, Help, Reason, Severity,
         checklist::{self, Check, Verdict},
     },
     collections::SortedMap,
+    help,
     turns::in_turns,
 };
 
@@ -77,11 +78,11 @@ impl<'a> Root<'a> {
     }
 
     /// Says what to do.
-    pub fn help(&self) -> String {
+    pub fn help(&self) -> Help {
         if self.other_clusters.is_empty() {
-            return self.problem.remedy().to_owned();
+            return self.problem.remedy();
         }
-        format!("{}; likewise for {}", self.problem.remedy(), self.other_clusters.join(", "))
+        help!("{}; likewise for {}", self.problem.remedy(), self.other_clusters.join(", "))
     }
 
     /// Describes the first consequences, and counts the others.

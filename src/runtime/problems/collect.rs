@@ -5,9 +5,11 @@ use std::sync::Arc;
 use mcdns_config::AcceptedWarning;
 use mcdns_model::{
     ClusterName, Timestamp,
-    check::{Cause, Finding, FindingCode, Reason, Severity},
+    check::{Cause, Finding, FindingCode, Help, Reason, Severity},
     collections::{SortedMap, SortedSet},
+    command,
     health::Health,
+    help,
 };
 
 use super::{Problem, ProblemList, Topic, causes, mark_repeats, outages};
@@ -51,7 +53,7 @@ impl ProblemList {
         let mut list = Self { summaries: summaries(state), regions: regions(state), ..Self::default() };
         list.add(SERVER, of_server(state, now));
         if list.iter().all(|one| one.reason != Reason::ServerNotReady) {
-            list.summaries.insert(Topic::Server, "ready".to_owned());
+            list.summaries.insert(Topic::Server, "ready".into());
         }
         for &source in state.sources.by_id.keys().filter(|source| !source.has_engine_findings()) {
             let findings = state.sources.problems(source).cloned();
@@ -89,7 +91,7 @@ impl ProblemList {
                 diagnostic.severity = Severity::Info;
             }
             if matches!(diagnostic.reason, Reason::DnsServiceNotChecked | Reason::DelegationNotChecked) {
-                append(self.summaries.entry(check.clone()).or_default(), &diagnostic.headline());
+                self.summaries.entry(check.clone()).or_default().push_clause(diagnostic.headline());
                 self.skipped.insert(check.clone());
             }
         }
@@ -116,8 +118,11 @@ impl ProblemList {
             [zone] => format!("{zone} is"),
             [zone, ..] => format!("{zone} and {} are", plural(zones.len() - 1, "other zone")),
         };
-        let note = format!("{subject} not delegated to mcdns; `mcdns findings` prints the records for the parent zone");
-        append(self.summaries.entry(Topic::NameServers).or_default(), &note);
+        let note = help!(
+            "{subject} not delegated to mcdns; {} prints the records for the parent zone",
+            command!("mcdns findings")
+        );
+        self.summaries.entry(Topic::NameServers).or_default().push_clause(note);
     }
 
     /// Reports that most of the `workloads`, given by namespace and name, fail without a known cause. One namespace
@@ -144,17 +149,12 @@ impl ProblemList {
             }
         }
         let finding = Finding::new(Reason::MostNamesFailing, "most workloads are failing, in several namespaces");
-        let help = "look in `mcdns findings` for a common cause, such as a gateway, a firewall or a Domain";
+        let help = help!(
+            "look in {} for a common cause, such as a gateway, a firewall or a Domain",
+            command!("mcdns findings")
+        );
         Some(finding.with_severity(Severity::Error).help(help))
     }
-}
-
-/// Appends a clause to a text that may be empty.
-pub(super) fn append(text: &mut String, clause: &str) {
-    if !text.is_empty() {
-        text.push_str("; ");
-    }
-    text.push_str(clause);
 }
 
 fn regions(state: &State) -> SortedMap<ClusterName, Arc<str>> {
@@ -162,7 +162,7 @@ fn regions(state: &State) -> SortedMap<ClusterName, Arc<str>> {
     clusters.filter_map(|(name, one)| Some((name.clone(), one.locality.region.as_deref()?.into()))).collect()
 }
 
-fn summaries(state: &State) -> SortedMap<Topic, String> {
+fn summaries(state: &State) -> SortedMap<Topic, Help> {
     let (snapshot, clusters) = (state.catalog.store().load(), || state.engine().facts().cluster_states());
     let ready = clusters().filter(|(_, cluster)| cluster.health == Health::Ready).count();
     let links = match state.sites().roster.peers().len() {
@@ -176,7 +176,12 @@ fn summaries(state: &State) -> SortedMap<Topic, String> {
         (Topic::Signing, format!("{} signed online", plural(snapshot.signers().len(), "zone"))),
         (Topic::Links, links),
     ];
-    plain.into_iter().map(|topic| (topic, String::new())).chain(described).collect()
+    plain
+        .into_iter()
+        .map(|topic| (topic, String::new()))
+        .chain(described)
+        .map(|(topic, text)| (topic, text.into()))
+        .collect()
 }
 
 fn of_server(state: &State, now: Timestamp) -> Vec<Finding> {
@@ -202,7 +207,7 @@ fn of_server(state: &State, now: Timestamp) -> Vec<Finding> {
 fn of_members(state: &State) -> Vec<Finding> {
     let mut findings = Vec::new();
     if state.engine().inspect().lacks_members() {
-        let help = "run `mcdns join NAME`, or set hostMember.name in the chart";
+        let help = help!("run {}, or set hostMember.name in the chart", command!("mcdns join NAME"));
         findings.push(Finding::new(Reason::NoMembers, "no member is joined").help(help));
     }
     for (name, cluster) in state.engine().facts().cluster_states() {
@@ -210,10 +215,11 @@ fn of_members(state: &State) -> Vec<Finding> {
             continue;
         }
         let (reader, help) = match &cluster.site {
-            Some(site) => {
-                (format!("site {site}"), "run `mcdns status --context CONTEXT` with the context of that site")
-            }
-            None => ("mcdns".to_owned(), "check its API server and the token of mcdns; the log has the error"),
+            Some(site) => (
+                format!("site {site}"),
+                help!("run {} with the context of that site", command!("mcdns status --context CONTEXT")),
+            ),
+            None => ("mcdns".to_owned(), "check its API server and the token of mcdns; the log has the error".into()),
         };
         let message = format!("{reader} cannot read all of cluster {name}, so answers may be out of date");
         let finding = Finding::new(Reason::MemberOutdated, message).with_severity(Severity::Warning).help(help);

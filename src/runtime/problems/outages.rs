@@ -5,13 +5,15 @@ use std::cell::LazyCell;
 use mcdns_engine::ServedWorkloads;
 use mcdns_model::{
     ObjectKey, ResourceKind, Timestamp,
-    check::{Cause, FindingCode, Reason, Severity},
+    check::{Cause, Command, FindingCode, Help, Reason, Severity},
     collections::SortedMap,
+    command,
     health::{ClusterPhase, is_access_failure},
+    help,
     units::clock_time,
 };
 
-use super::{Problem, collect::append};
+use super::Problem;
 use crate::{State, plural};
 
 /// An outage is an error once the cluster is withdrawn, and informational once the cluster is cordoned.
@@ -36,16 +38,16 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
         // A cordon would take a healthy cluster out of service, and outlast the repair.
         let ready_reason = cluster.fact().ready.as_ref().and_then(|ready| ready.reason.as_deref());
         let may_be_lost = !ready_reason.is_some_and(is_access_failure);
-        // A cluster from a file has no object in a host cluster that a cordon could change.
-        let target = if cluster.is_from_file() { " --admin ADDR:PORT" } else { "" };
+
+        let cordon_advice = || cordon_advice(&name, cluster.is_from_file(), workloads());
         match cluster.phase {
             ClusterPhase::Cordoned if diagnostic.reason != Reason::MemberUnread => diagnostic.severity = Severity::Info,
             ClusterPhase::Returning { .. } if is_unready => diagnostic.severity = Severity::Error,
             ClusterPhase::GraceOver | ClusterPhase::CheckFailed if is_unready => {
                 diagnostic.severity = Severity::Error;
                 if may_be_lost {
-                    let cordon = format!("if it will stay down, {}", cordon_advice(&name, target, workloads()));
-                    append(diagnostic.help.get_or_insert_default(), &cordon);
+                    let cordon = help!("if it will stay down, {}", cordon_advice());
+                    diagnostic.help.get_or_insert_default().push_clause(cordon);
                 }
             }
             ClusterPhase::InGrace { until } if is_unready && workloads().movable > 0 => {
@@ -53,15 +55,12 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
                     1 => "1 workload still gets traffic".to_owned(),
                     count => format!("{count} workloads still get traffic"),
                 };
-                let mut help = format!("{traffic} there until {}", clock_time(until, now));
+                let mut help = help!("{traffic} there until {}", clock_time(until, now));
                 if let Some(repair) = &diagnostic.help {
-                    append(&mut help, repair);
+                    help.push_clause(repair);
                 }
                 if may_be_lost {
-                    append(
-                        &mut help,
-                        &format!("to move the traffic now, {}", cordon_advice(&name, target, workloads())),
-                    );
+                    help.push_clause(help!("to move the traffic now, {}", cordon_advice()));
                 }
                 diagnostic.help = Some(help);
             }
@@ -70,7 +69,9 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
     }
 }
 
-fn cordon_advice(cluster: &str, target: &str, workloads: ServedWorkloads) -> String {
+fn cordon_advice(cluster: &str, is_from_file: bool, workloads: ServedWorkloads) -> Help {
+    // A cluster from a file has no object in a host cluster that a cordon could change.
+    let direct = |command: Command| if is_from_file { command.at_one_server() } else { command };
     let warning = match workloads.stranded {
         0 => String::new(),
         count => format!(
@@ -78,7 +79,9 @@ fn cordon_advice(cluster: &str, target: &str, workloads: ServedWorkloads) -> Str
             plural(count, "workload")
         ),
     };
-    format!(
-        "run `mcdns cordon {cluster}{target}`{warning}; once it is repaired, run `mcdns uncordon {cluster}{target}`"
+    help!(
+        "run {}{warning}; once it is repaired, run {}",
+        direct(command!("mcdns cordon {}", cluster)),
+        direct(command!("mcdns uncordon {}", cluster))
     )
 }

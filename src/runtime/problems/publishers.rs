@@ -3,32 +3,32 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    check::{Finding, FindingCode, Reason, Severity},
+    check::{Finding, FindingCode, Help, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
+    command, help,
 };
 use mcdns_plan::{HeldWhy, Ownership, SkipReason};
 use mcdns_publish::{
     NameNotice, NoticesByOwner, Publishing, ZoneHandle, ZoneReport, limits::zone_without_domain, usage::ZoneUsage,
 };
 
-use super::{
-    Problem, ProblemList, Topic,
-    collect::{SERVER, append},
-};
+use super::{Problem, ProblemList, Topic, collect::SERVER};
 use crate::{RuntimeHandle, SourceId, State, plural, publishers::about_domain};
 
 /// A backlog of more seconds than this is reported.
 const LONG_BACKLOG: u64 = 10;
-const WAIT: &str = "run `mcdns status --wait`";
+fn wait_help() -> Help {
+    help!("run {}", command!("mcdns status --wait"))
+}
 
 impl ProblemList {
     pub(super) fn add_publishers(&mut self, runtime: &RuntimeHandle, state: &State) {
         let Some(publishing) = runtime.publishing() else {
             if runtime.has_publishers() {
                 let message = "the publishers have not started, because the sources have not been read";
-                self.add(SERVER, [Finding::new(Reason::PublishersNotStarted, message).help(WAIT)]);
+                self.add(SERVER, [Finding::new(Reason::PublishersNotStarted, message).help(wait_help())]);
             } else {
-                self.summaries.insert(Topic::Publishing, "no publisher".to_owned());
+                self.summaries.insert(Topic::Publishing, "no publisher".into());
             }
             return;
         };
@@ -82,7 +82,7 @@ impl ProblemList {
                 Some(usage) if report.last_error.is_none() => format!(", {}", usage.summary()),
                 _ => String::new(),
             };
-            append(self.summaries.entry(check.clone()).or_default(), &format!("{apex}: {summary}{usage}"));
+            self.summaries.entry(check.clone()).or_default().push_clause(format!("{apex}: {summary}{usage}"));
             let of_zone = of_zone.into_iter().map(|one| about_domain(state.engine(), apex, one.with_dns_name(apex)));
             let problem =
                 |diagnostic| Problem { check: check.clone(), ..Problem::new(SourceId::PUBLISHERS, diagnostic) };
@@ -99,16 +99,19 @@ fn is_compared(report: &ZoneReport) -> bool {
 fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Finding> {
     let (to, mut findings) = (format!("{} at {}", report.zone, report.publisher), Vec::new());
     if report.last_error.is_none() && !is_compared(report) {
-        findings.push(Finding::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(WAIT));
+        findings
+            .push(Finding::new(Reason::ZoneNotCompared, format!("{to} has not been compared yet")).help(wait_help()));
     }
     for held in &report.held {
         let message = format!("{to}: {} held: {}", plural(held.changes.len(), "change"), held.summary());
-        let mut help = format!(
-            "run `mcdns plan`; if that is intended, run `mcdns release {}`, or annotate the Domain with mcdns.io/release: {0}",
-            held.checksum
+        let mut help = help!(
+            "run {}; if that is intended, run {}, or annotate the Domain with mcdns.io/release: {}",
+            command!("mcdns plan"),
+            command!("mcdns release {}", held.checksum),
+            &held.checksum
         );
         if handle.hold(&held.checksum).is_some_and(|hold| hold.exceeded_percent) {
-            help.push_str("; if so many deletions are normal, raise the setting deletionGuard.publishedPercent");
+            help.push_clause("if so many deletions are normal, raise the setting deletionGuard.publishedPercent");
         }
         let finding = match handle.held_teams(&held.checksum).only {
             Some(namespace) => {
@@ -121,7 +124,8 @@ fn delays(report: &ZoneReport, handle: &ZoneHandle, backlog: u64) -> Vec<Finding
     }
     if backlog > LONG_BACKLOG && report.last_error.is_none() {
         let message = format!("{to}: the queued changes take more than {LONG_BACKLOG} s");
-        findings.push(Finding::new(Reason::PublishBacklog, message).help("`mcdns plan` lists them"));
+        findings
+            .push(Finding::new(Reason::PublishBacklog, message).help(help!("{} lists them", command!("mcdns plan"))));
     }
     findings
 }
@@ -146,7 +150,10 @@ fn held_names(report: &ZoneReport, handle: &ZoneHandle) -> Vec<Finding> {
                     "change",
                 ),
             };
-            let help = format!("if the {action} is intended, have an operator run `mcdns release {}`", held.checksum);
+            let help = help!(
+                "if the {action} is intended, have an operator run {}",
+                command!("mcdns release {}", held.checksum)
+            );
             let finding = Finding::new(Reason::StillInEffect, message).with_severity(Severity::Warning);
             findings.push(finding.with_subject(object).help(help));
         }
@@ -192,7 +199,7 @@ fn skipped_names(report: &ZoneReport, notices: &[NameNotice], publishing: &Publi
     let refused = refused.map(|one| (&one.owner, SkipReason::Quarantined(one.words.clone())));
     let skipped = report.skipped.iter().filter(|one| match one.why {
         SkipReason::Quarantined(_) => false,
-        SkipReason::Unpublishable(_) => !explained.contains(&one.owner),
+        SkipReason::Unpublishable(_) | SkipReason::Occluded(_) => !explained.contains(&one.owner),
         // The name waits for another change, which the provider's failure explains.
         SkipReason::Unsettled(_) => report.last_error.is_none(),
         _ => true,
@@ -214,11 +221,14 @@ fn skipped_names(report: &ZoneReport, notices: &[NameNotice], publishing: &Publi
             let finding =
                 Finding::new(Reason::DelegationBlocked, format!("the delegation of {name} at {publisher}: {why}"));
             let help = match why {
-                SkipReason::NotOurs(_) => remedy(&why).to_owned(),
+                SkipReason::NotOurs(_) => remedy(&why),
                 SkipReason::Unsettled(_) => {
-                    "mcdns continues by itself; if a site is gone for good, run `mcdns unlink SITE`".to_owned()
+                    help!(
+                        "mcdns continues by itself; if a site is gone for good, run {}",
+                        command!("mcdns unlink SITE")
+                    )
                 }
-                _ => format!("compare the parent and the zone with `mcdns check --delegation {name}`"),
+                _ => help!("compare the parent and the zone with {}", command!("mcdns check --delegation {}", name)),
             };
             let finding = finding.with_severity(severity.min(Severity::Warning)).help(help);
             findings.push(about_domain(engine, name, finding.with_dns_name(name)));
@@ -243,15 +253,16 @@ fn skipped_names(report: &ZoneReport, notices: &[NameNotice], publishing: &Publi
     findings
 }
 
-fn remedy(why: &SkipReason) -> &'static str {
+fn remedy(why: &SkipReason) -> Help {
     match why {
         SkipReason::NotOurs(Ownership::Unowned) => {
-            "to hand the records over, set `adopt: true` on the publisher until they are written"
+            "to hand the records over, set `adopt: true` on the publisher until they are written".into()
         }
         SkipReason::NotOurs(_) => {
             "to hand the records over, stop the other writer from managing them, and list its owner ID in the \
              publisher's ownership.formerOwners"
+                .into()
         }
-        _ => "`mcdns plan` lists all skipped names",
+        _ => help!("{} lists all skipped names", command!("mcdns plan")),
     }
 }

@@ -8,6 +8,7 @@ use mcdns_model::{
     Scope,
     check::{Finding, Reason, shorten},
     collections::CollectBTree as _,
+    command, help,
     site::{Contact, Link},
 };
 use mcdns_plan::ManagerId;
@@ -81,14 +82,13 @@ pub(super) fn finding(
     if lease.is_excluded {
         let holder = lease.holder.as_ref().map_or("another site".to_owned(), |name| format!("site {}", shorten(name)));
         let (problem, command) = if lease.arbiter == Arbiter::Coordinator && state.sites().roster.is_linked() {
-            ("has become the coordinator", "coordinator")
+            ("has become the coordinator", command!("mcdns coordinator SITE"))
         } else {
-            ("has the lease, which does not admit this site", "link")
+            ("has the lease, which does not admit this site", command!("mcdns link CONTEXT..."))
         };
         let message = format!("{zone} at {publisher}: {holder} {problem}");
         let record = record_name(manager, zone)?;
-        let help =
-            format!("run `mcdns {command}`; if no other site publishes any longer, delete the record {record} there");
+        let help = help!("run {}; if no other site publishes any longer, delete the record {record} there", command);
         return Some(Finding::new(Reason::LeaseExcluded, message).help(help));
     }
     if let Some(error) = lease.error.as_ref().filter(|_| lease.is_unstored) {
@@ -98,17 +98,23 @@ pub(super) fn finding(
     }
     if lease.gap == Some(Gap::Link) {
         let message = format!("{zone} at {publisher}: the lease names a newer link than any Site in this host");
-        let help = "run `mcdns link CONTEXT...` for all sites; if the Site was deleted on purpose, run `mcdns unlink SITE --force`";
+        let help = help!(
+            "run {} for all sites; if the Site was deleted on purpose, run {}",
+            command!("mcdns link CONTEXT..."),
+            command!("mcdns unlink SITE --force")
+        );
         return Some(Finding::new(Reason::LeaseLinkMissing, message).help(help));
     }
     if lease.gap.is_some() || !lease.behind.is_empty() {
         let sites = shorten(&lease.behind.iter().map(|site| &**site).collect::<Vec<_>>().join(", "));
-        let mut help =
-            "this ends with the next report; if the site is gone for good, run `mcdns unlink SITE`".to_owned();
+        let mut help = help!(
+            "this ends with the next report; if the site is gone for good, run {}",
+            command!("mcdns unlink SITE")
+        );
         let problem = match lease.gap {
             Some(Gap::Report | Gap::Link) => "names only lose addresses; the report of a server is missing".to_owned(),
             Some(Gap::Configuration(_)) => {
-                help += "; to publish a TrafficPolicy now, edit it here";
+                help.push_clause("to publish a TrafficPolicy now, edit it here");
                 format!("names only lose addresses; the last report of {sites} lacks a published edit")
             }
             Some(Gap::Records) | None => format!("no address of {sites} is added; the last report may be outdated"),

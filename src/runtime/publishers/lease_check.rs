@@ -9,7 +9,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use mcdns_dns::OwnerName;
-use mcdns_model::check::{Finding, Reason};
+use mcdns_model::{
+    check::{Finding, Reason},
+    command, help,
+};
 use mcdns_plan::ManagerId;
 use mcdns_publish::{Destination, lease::record_name};
 use tokio::time::{sleep, timeout};
@@ -66,9 +69,10 @@ async fn until_absent(runtime: &RuntimeHandle, destination: &Destination, manage
          creates no DNSSEC key",
         destination.publisher.name()
     );
-    let help = format!(
-        "run `mcdns link CONTEXT...` for all sites, with --replace if this cluster was rebuilt; if no other site is left, delete \
-         the record {record} there"
+    let help = help!(
+        "run {} for all sites, with --replace if this cluster was rebuilt; if no other site is left, delete the \
+         record {record} there",
+        command!("mcdns link CONTEXT...")
     );
     let status = SourceStatus::with_findings([Finding::new(Reason::LeaseExcluded, message).help(help)]);
     runtime.report_status(SOURCE, SourceStatus { gaps: vec![Gap::Lease { is_found: true }], ..status });

@@ -10,7 +10,9 @@ use mcdns_model::{
     ClusterName, ObjectKey, Scope,
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    command,
     discovery::SourceKind,
+    help,
     hold::object_checksums,
     report::{Entry, ListId, SiteReport},
 };
@@ -69,9 +71,9 @@ impl DiscoveryHold {
 
     pub(crate) fn finding(&self) -> Finding {
         let HoldSummary { checksum, message, .. } = &self.summary;
-        let help = format!(
-            "restore the setting, such as sources.discovery.from; to remove the names, run `mcdns release {checksum}` at \
-             the leader"
+        let help = help!(
+            "restore the setting, such as sources.discovery.from; to remove the names, run {} at the leader",
+            command!("mcdns release {}", checksum)
         );
         Finding::new(Reason::DiscoveryOff, message.clone()).with_severity(Severity::Error).help(help)
     }

@@ -8,6 +8,7 @@ use std::fmt;
 use mcdns_model::{
     ObjectKey, Timestamp,
     check::{Finding, Reason, Severity},
+    command, help,
     site::SiteName,
 };
 
@@ -110,9 +111,10 @@ impl Fallback {
     pub(super) fn finding(&self, key: &ObjectKey) -> Finding {
         let Self { from, to, .. } = self;
         let message = format!("the copy at site {from} is gone, so the different one at site {to} is in force");
-        Finding::new(Reason::CopyFallback, message).with_subject(key).with_severity(Severity::Warning).help(format!(
+        Finding::new(Reason::CopyFallback, message).with_subject(key).with_severity(Severity::Warning).help(help!(
             "if that is not intended, apply your own copy, or delete the one at site {to}; if that site is gone for \
-             good, run `mcdns unlink {to} --no-copy`"
+             good, run {}",
+            command!("mcdns unlink {} --no-copy", to)
         ))
     }
 }

@@ -38,6 +38,7 @@ use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
     check::{Finding, Reason},
     collections::{SortedMap, SortedSet},
+    command, help,
     hold::{for_namespace, only_namespace},
     holders::NameMemory,
     report::{Entry, ListId, ListState, UnknownList},
@@ -217,7 +218,8 @@ impl Facts {
     pub fn findings(&self, system_namespace: &str) -> Vec<Finding> {
         let holds = self.sites.iter().filter_map(|(site, entries)| {
             let hold = entries.hold(site)?;
-            let help = format!("if that is intended, at any server site: `mcdns release {}`", hold.checksum);
+            let help =
+                help!("if that is intended, at any server site: {}", command!("mcdns release {}", hold.checksum));
             let finding = Finding::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}"));
             Some(for_namespace(finding.help(help), only_namespace(&hold.keys, system_namespace)))
         });

@@ -15,6 +15,7 @@ use mcdns_config::Settings;
 use mcdns_model::{
     ClusterName, ResourceKind,
     check::{Cause, Finding},
+    command, help,
     zone_serial::PublishedSerial,
 };
 use mcdns_runtime::{
@@ -262,7 +263,11 @@ impl KubernetesSource {
             findings.push(match member {
                 Some(member) if has_failed => Finding::stale(format!("{problem}; {effect}"))
                     .about(name)
-                    .help(if self.has_host { "run `mcdns clusters -o wide`" } else { CONTEXT_ADVICE })
+                    .help(if self.has_host {
+                        help!("run {}", command!("mcdns clusters -o wide"))
+                    } else {
+                        CONTEXT_ADVICE.into()
+                    })
                     .caused_by(Cause::Cluster(member.clone())),
                 _ => Finding::stale(format!("{name}: {problem}; {effect}")),
             });

@@ -20,6 +20,8 @@ mod zones;
 
 use std::error::Error;
 
+use mcdns_model::check::{HasHelp, Help};
+
 pub use addresses::{HostNames, HostsSource, ResolverSource, hosts_file};
 pub use directory::{DirectorySource, directory_options};
 pub use geoip::ClientSource;
@@ -39,9 +41,16 @@ const QUEUE: usize = 1;
 #[error("{message}")]
 pub struct OpenError {
     message: String,
+    help: Option<&'static str>,
     source: Box<dyn Error + Send + Sync>,
 }
 
+impl HasHelp for OpenError {
+    fn helps(&self) -> Vec<Help> {
+        Vec::from_iter(self.help.map(Help::from))
+    }
+}
+
 pub(crate) fn context<E: Error + Send + Sync + 'static>(message: impl Into<String>) -> impl FnOnce(E) -> OpenError {
-    |error| OpenError { message: message.into(), source: Box::new(error) }
+    |error| OpenError { message: message.into(), help: None, source: Box::new(error) }
 }

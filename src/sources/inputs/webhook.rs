@@ -99,10 +99,8 @@ impl WebhookSource {
             // later.
             Err(error) if settings.server.handover.value.is_some() && error.kind() == ErrorKind::AddrInUse => None,
             Err(error) => {
-                let help = "set another webhook.listen";
-                return Err(context(format!(
-                    "the webhook for external-dns cannot listen on {address}\n  help: {help}"
-                ))(error));
+                let error = context(format!("the webhook for external-dns cannot listen on {address}"))(error);
+                return Err(OpenError { help: Some("set another webhook.listen"), ..error });
             }
         };
         if matches!(storage, WebhookStorage::Local) && settings.state_dir.value.is_none() {

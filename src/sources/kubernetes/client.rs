@@ -7,6 +7,7 @@ use std::{
 
 use kube::{Client, Config};
 use mcdns_kube_client::Error as BuildError;
+use mcdns_model::check::{HasHelp, Help};
 use thiserror::Error;
 
 use super::{
@@ -14,15 +15,11 @@ use super::{
     reloading_client,
 };
 
-/// The help text for errors about a missing host cluster.
-const DIRECTORY_OR_HOST: &str =
-    "\n  help: name a federation directory (mcdns run DIR), or the host cluster (--kubeconfig FILE)";
-
 /// Why there is no client for the host. Retrying helps only after the file or the settings have changed.
 #[derive(Debug, Error)]
 pub enum ClientError {
     /// A kubeconfig that cannot be read, or has nothing usable.
-    #[error("the kubeconfig {} cannot be used{DIRECTORY_OR_HOST}", path.display())]
+    #[error("the kubeconfig {} cannot be used", path.display())]
     Kubeconfig {
         /// The path of the kubeconfig.
         path: PathBuf,
@@ -30,10 +27,7 @@ pub enum ClientError {
         source: Box<kube::config::KubeconfigError>,
     },
     /// The default kubeconfig does not have the context.
-    #[error(
-        "the kubeconfig has no context `{context}` that can be used\n  help: `kubectl config get-contexts` lists those \
-         that there are"
-    )]
+    #[error("the kubeconfig has no context `{context}` that can be used")]
     Context {
         /// The name of the context.
         context: String,
@@ -41,7 +35,7 @@ pub enum ClientError {
         source: Box<kube::config::KubeconfigError>,
     },
     /// No kubeconfig was named, and the default ones cannot be used.
-    #[error("no kubeconfig was named, and $KUBECONFIG (or else ~/.kube/config) cannot be used{DIRECTORY_OR_HOST}")]
+    #[error("no kubeconfig was named, and $KUBECONFIG (or else ~/.kube/config) cannot be used")]
     Default {
         /// The cause.
         source: Box<kube::config::KubeconfigError>,
@@ -53,10 +47,7 @@ pub enum ClientError {
         source: Box<kube::config::InClusterError>,
     },
     /// The credential plug-in, such as `aws`, cannot be started.
-    #[error(
-        "`{program}`, which the kubeconfig names for credentials, cannot be started\n  help: install it, or put its folder \
-         on the PATH"
-    )]
+    #[error("`{program}`, which the kubeconfig names for credentials, cannot be started")]
     NoProgram {
         /// The plug-in's command.
         program: String,
@@ -64,10 +55,7 @@ pub enum ClientError {
         source: io::Error,
     },
     /// The credential plug-in failed.
-    #[error(
-        "`{program}`, which the kubeconfig names for credentials, gave none: {told}\n  help: run it by hand; often its \
-         login has expired"
-    )]
+    #[error("`{program}`, which the kubeconfig names for credentials, gave none: {told}")]
     Program {
         /// The plug-in's command.
         program: String,
@@ -82,6 +70,21 @@ pub enum ClientError {
         /// The cause.
         source: Box<kube::Error>,
     },
+}
+
+impl HasHelp for ClientError {
+    fn helps(&self) -> Vec<Help> {
+        let help = match self {
+            Self::Kubeconfig { .. } | Self::Default { .. } => {
+                "name a federation directory (mcdns run DIR), or the host cluster (--kubeconfig FILE)"
+            }
+            Self::Context { .. } => "`kubectl config get-contexts` lists those that there are",
+            Self::NoProgram { .. } => "install it, or put its folder on the PATH",
+            Self::Program { .. } => "run it by hand; often its login has expired",
+            Self::InCluster { .. } | Self::Unusable { .. } => return Vec::new(),
+        };
+        vec![help.into()]
+    }
 }
 
 /// Creates the client of the host from `context` in `kubeconfig`, which is trusted and may use exec plug-ins and files.

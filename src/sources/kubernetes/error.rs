@@ -7,6 +7,7 @@ use std::time::Duration;
 use mcdns_model::{
     Inventory,
     check::{causes, said},
+    command,
 };
 
 /// The API server that a request went to. The advice in an error message depends on it.
@@ -87,7 +88,10 @@ impl ApiError {
         match (self, token_file_help) {
             (Self::Unauthorized(detail), Some(help)) => format!("the token is not accepted ({detail}); {help}"),
             (Self::Forbidden(detail), Some(_)) if server == Server::Member(None) => {
-                format!("not allowed ({detail}); run `mcdns join {member} --token-user USER` with this user")
+                format!(
+                    "not allowed ({detail}); run {} with this user",
+                    command!("mcdns join {} --token-user USER", member)
+                )
             }
             _ => self.message_for(server, member),
         }
@@ -103,8 +107,8 @@ impl ApiError {
                     Server::Member(Some(Inventory::ArgoCd)) => "check the cluster's Secret in Argo CD",
                     Server::Member(Some(Inventory::Karmada)) => "check the Cluster and its Secret in Karmada",
                     Server::Member(_) => &format!(
-                        "run `mcdns join {member}` again to renew it, and not through a gateway such as Rancher or \
-                         Teleport"
+                        "run {} again to renew it, and not through a gateway such as Rancher or Teleport",
+                        command!("mcdns join {}", member)
                     ),
                     Server::Context => {
                         "run `kubectl version` with this context to renew an OIDC token, or log in again"
@@ -114,8 +118,9 @@ impl ApiError {
                 format!("the token is not accepted ({detail}); {advice}")
             }
             Self::Forbidden(detail) if server == Server::Member(None) => format!(
-                "not allowed ({detail}); run `mcdns join {member}` again to grant get, list and watch on it, or \
-                 upgrade the chart if this is its hostMember"
+                "not allowed ({detail}); run {} again to grant get, list and watch on it, or upgrade the chart if \
+                 this is its hostMember",
+                command!("mcdns join {}", member)
             ),
             Self::Forbidden(detail)
                 if server == Server::Member(Some(Inventory::Karmada)) && is_proxy_refusal(detail) =>

@@ -8,8 +8,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, Inventory, Locality, MemberFacts, NodeFact, Object, ObjectKey, Observation,
     ProbeFailure, Resource, ResourceKind, Scope, Timestamp, Unreadable,
+    check::Help,
     collections::SortedMap,
+    command,
     health::{Monitor, ProbeOutcome, Thresholds, Verdict, VerdictCondition},
+    help,
 };
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
@@ -173,7 +176,7 @@ impl Member {
             // These messages have their own advice.
             _ => return ready.message,
         };
-        format!("{problem}: {detail}; {}", self.advice(outcome))
+        format!("{problem}: {detail}; {}", self.advice(outcome).as_str())
     }
 
     /// Says why the probes fail. Unusable connection settings have a finding of their own.
@@ -192,27 +195,34 @@ impl Member {
     }
 
     /// Says what to do about a failing probe.
-    fn advice(&self, outcome: &ProbeOutcome) -> String {
+    fn advice(&self, outcome: &ProbeOutcome) -> Help {
         if let ProbeOutcome::Unauthorized(_) = outcome
             && let Some(help) = &self.session.borrow().token_file_help
         {
-            return help.to_string();
+            return help.to_string().into();
         }
         let name = &self.name;
         let settings = self.settings();
         match outcome {
-            _ if !settings.is_kubefed() => settings.advice().to_owned(),
+            _ if !settings.is_kubefed() => settings.advice(),
             ProbeOutcome::Unauthorized(_) => {
-                format!("run `mcdns join {name}` again, and not through a gateway such as Rancher or Teleport")
+                help!(
+                    "run {} again, and not through a gateway such as Rancher or Teleport",
+                    command!("mcdns join {}", name)
+                )
             }
-            ProbeOutcome::CertificateRejected(_) => format!(
-                "if its CA was rotated, update your kubeconfig and run `mcdns join {name}` again; otherwise correct \
-                 spec.caBundle or spec.apiEndpoint"
+            ProbeOutcome::CertificateRejected(_) => help!(
+                "if its CA was rotated, update your kubeconfig and run {} again; otherwise correct spec.caBundle or \
+                 spec.apiEndpoint",
+                command!("mcdns join {}", name)
             ),
             ProbeOutcome::NotReady(_) => {
-                format!("ask its API server why, with `kubectl --context {name} get --raw '/readyz?verbose'`")
+                help!(
+                    "ask its API server why, with {}",
+                    command!("kubectl --context {} get --raw /readyz?verbose", name)
+                )
             }
-            _ => "check its API server, the network and spec.apiEndpoint".to_owned(),
+            _ => "check its API server, the network and spec.apiEndpoint".into(),
         }
     }
 

@@ -142,7 +142,7 @@ pub(super) fn configure(
                     it there, or to the chart's memberTokens"
             .to_owned());
     } else {
-        return Err(format!("Secret {namespace}/{name} has no `token`; {}", settings.advice()));
+        return Err(format!("Secret {namespace}/{name} has no `token`; {}", settings.advice().as_str()));
     };
     if let Some(url) = settings.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         config.proxy_url = Some(proxy::parse("spec.proxyURL", url)?);

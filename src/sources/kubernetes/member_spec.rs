@@ -6,8 +6,12 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    Inventory, ObjectKey, ResourceKind, Timestamp, check::shorten, collections::CollectBTree as _,
+    Inventory, ObjectKey, ResourceKind, Timestamp,
+    check::{Help, shorten},
+    collections::CollectBTree as _,
+    command,
     discovery::KarmadaMembers,
+    help,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -122,10 +126,10 @@ impl ConnectionSettings {
     }
 
     /// Says how to replace missing or refused credentials.
-    pub(super) fn advice(&self) -> &'static str {
-        match self.inventory {
+    pub(super) fn advice(&self) -> Help {
+        let text = match self.inventory {
             None if self.context.is_some() => CONTEXT_ADVICE,
-            None if self.is_site => "run `mcdns link CONTEXT...` again",
+            None if self.is_site => return help!("run {} again", command!("mcdns link CONTEXT...")),
             None => "join the cluster again",
             Some(Inventory::ArgoCd) => "check the cluster's Secret in Argo CD, and the rights of its credentials",
             Some(_) if self.route == Route::KarmadaProxy => {
@@ -133,13 +137,14 @@ impl ConnectionSettings {
                  (docs/reference/sources/karmada.md), or set sources.karmada.members"
             }
             Some(_) => "check the Cluster and its Secret in Karmada, or set sources.karmada.members",
-        }
+        };
+        text.into()
     }
 
     /// Like [`ConnectionSettings::advice`], with the command for a member that `mcdns join` can repair.
-    pub(super) fn advice_for(&self, member: &str) -> String {
+    pub(super) fn advice_for(&self, member: &str) -> Help {
         let is_joined = self.is_kubefed() && !self.is_site;
-        if is_joined { format!("run `mcdns join {member}` again") } else { self.advice().to_owned() }
+        if is_joined { help!("run {} again", command!("mcdns join {}", member)) } else { self.advice() }
     }
 
     /// Whether a running member can switch from these settings to `other` without restarting its watches.

@@ -8,7 +8,9 @@ use mcdns_api::policy::LastValid;
 use mcdns_model::{
     Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored, Scope,
     check::{Finding, Reason, Retained, Severity, shorten},
+    command,
     discovery::PUBLISH_LABEL,
+    help,
     traffic::{LastValidSpec, ReportedPool, TrafficSpec},
 };
 use serde::Deserialize;
@@ -93,8 +95,7 @@ pub(crate) fn parse_object(
             } else {
                 is_invalid = true;
                 if resource.is_traffic() {
-                    let help = refusal.help.iter().map(String::as_str).chain([NO_VALID_VERSION]);
-                    refusal.help = Some(help.collect::<Vec<_>>().join("; "));
+                    refusal.help.get_or_insert_default().push_clause(NO_VALID_VERSION);
                 }
             }
             findings.push(refusal);
@@ -188,9 +189,15 @@ fn publish_annotation(key: &ObjectKey, meta: &wire::Meta<'_>) -> Option<FieldErr
     }
     let error = misplaced_publish_label(meta)?;
     let kind = key.kind.as_str().to_lowercase();
-    let command =
-        format!("kubectl --context {cluster} -n {} label {kind} {} {PUBLISH_LABEL}=true", key.namespace, key.name);
-    Some(error.help(format!("run `{command}`")))
+    let command = command!(
+        "kubectl --context {} -n {} label {} {} {}=true",
+        cluster,
+        key.namespace,
+        kind,
+        key.name,
+        PUBLISH_LABEL
+    );
+    Some(error.help(help!("run {}", command)))
 }
 
 /// Parses the last valid spec of a TrafficPolicy or a Drain, which the leader saves in the status, and returns it with

@@ -1,6 +1,9 @@
 //! Deserializes parts of an object, with user-facing errors that name the field.
 
-use mcdns_model::check::{Finding, Reason, shorten};
+use mcdns_model::{
+    check::{Finding, Help, Reason, shorten},
+    help,
+};
 use serde::Deserialize;
 use serde_path_to_error::{Path, Segment};
 
@@ -13,7 +16,7 @@ pub(crate) struct FieldError {
     /// One sentence without a full stop.
     pub(super) message: String,
     /// How to fix the field.
-    pub(super) help: Option<String>,
+    pub(super) help: Option<Help>,
 }
 
 /// A part of an object, as valid JSON.
@@ -47,7 +50,7 @@ impl FieldError {
     /// A required field that is missing.
     pub(super) fn missing(field: impl Into<String>) -> Self {
         let field = field.into();
-        let help = Some(format!("add `{field}`"));
+        let help = Some(help!("add `{field}`"));
         Self { reason: Reason::MissingField, field, message: "is missing".to_owned(), help }
     }
 
@@ -58,7 +61,7 @@ impl FieldError {
     }
 
     /// Adds advice on how to fix the field.
-    pub(super) fn help(mut self, help: impl Into<String>) -> Self {
+    pub(super) fn help(mut self, help: impl Into<Help>) -> Self {
         self.help = Some(help.into());
         self
     }
@@ -84,7 +87,7 @@ impl FieldError {
             if let Some((found, wanted)) = parts {
                 let wanted = describe_type(wanted);
                 let message = format!("must be {wanted}, not {}", shorten(found));
-                return Self { help: correction(found, wanted), ..Self::invalid(field, message) };
+                return Self { help: correction(found, wanted).map(Into::into), ..Self::invalid(field, message) };
             }
         }
         Self::invalid(field, shorten(text))

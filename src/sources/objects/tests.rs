@@ -715,7 +715,7 @@ fn near_misses_that_would_hide_an_object_are_reported() {
         (format!("{cluster}{META}status: {{conditions: [{{type: Ready, status: 'true'}}]}}"), "True"),
         (format!("{DNS}kind: Domain\n{META}domain: a.example\nallowedNamespaces: [Shop]"), "shop"),
     ] {
-        let helps: Vec<_> = host(&text).findings.into_iter().filter_map(|one| one.help).collect();
+        let helps: Vec<_> = host(&text).findings.into_iter().filter_map(|one| Some(one.help?.to_string())).collect();
         assert_eq!(helps, [format!("did you mean `{help}`?")], "{text}");
     }
 }

@@ -222,7 +222,8 @@ mod tests {
     fn an_unknown_field_gets_its_correction(#[case] kind: ResourceKind, #[case] text: &str, #[case] expected: &str) {
         let json = yaml::convert(text).expect("good syntax").json;
         let found = unknown_fields(ResourceType::of(kind).shape, Node(&json), "").into_iter();
-        let found: Vec<_> = found.map(|error| format!("{}: {}", error.field, error.help.unwrap_or_default())).collect();
+        let found: Vec<_> =
+            found.map(|error| format!("{}: {}", error.field, error.help.as_deref().unwrap_or_default())).collect();
         assert_eq!(found.concat(), expected);
     }
 }

@@ -10,10 +10,9 @@ use futures::{
 };
 use mcdns_dns::OwnerName;
 use mcdns_memory::Memory;
-use mcdns_plan::{CurrentName, CurrentZone};
+use mcdns_plan::{CurrentName, CurrentZone, Unpublishable};
 use mcdns_publish::{
-    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, Translation, Unpublishable,
-    WantedSource,
+    ApplyReport, Batch, Capabilities, Drift, PublishError, Publisher, ReadName, RoutedName, Translation, WantedSource,
 };
 use tokio::sync::broadcast;
 

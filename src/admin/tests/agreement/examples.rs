@@ -225,7 +225,7 @@ fn a_failback_delay_says_when_the_traffic_returns() {
     let steering = Steering::Policy(Spec { delays_failback: true, ..checked_tiers() });
     let help = |events: &[Event]| {
         let problems = after(steering, &two_clusters(), events).server.state().engine().inspect().problems();
-        problems.into_iter().find(|finding| finding.reason == Reason::FailedOver).unwrap().help.unwrap()
+        problems.into_iter().find(|finding| finding.reason == Reason::FailedOver).unwrap().help.unwrap().to_string()
     };
     assert!(help(&[Event::Ready(0, 0, false)]).starts_with("restore it there; "));
     let end = START.plus_seconds(2 + i64::try_from(FAILBACK_DELAY).unwrap()).to_utc();

@@ -124,7 +124,7 @@ impl<'r> Zone<'r> {
                 (Some((code, what, help)), None) => findings.push(report(code, what).help(help)),
                 (verdict, Some(mistake)) => {
                     let code = verdict.map_or(FindingCode::ZoneTarget, |(code, ..)| code);
-                    findings.push(Finding { help: mistake.help, ..report(code, &mistake.message) });
+                    findings.push(Finding { help: mistake.help.map(Into::into), ..report(code, &mistake.message) });
                 }
             }
         }

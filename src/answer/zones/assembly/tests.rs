@@ -193,7 +193,10 @@ fn help_for(apex: &str, lines: &str) -> Vec<String> {
     let text = format!("$TTL 60\n@ SOA a. b. 1 2 3 4 5\n@ NS ns.example.net.\n{lines}");
     let (records, _) = master::read(&text, &"test.zone".into(), &apex, &mut master::refuse_includes);
     let (_, findings) = assemble(&apex, records);
-    findings.into_iter().map(|finding| format!("{}: {}", finding.severity, finding.help.expect("help"))).collect()
+    findings
+        .into_iter()
+        .map(|finding| format!("{}: {}", finding.severity, finding.help.as_deref().expect("help")))
+        .collect()
 }
 
 #[rstest]

@@ -5,7 +5,7 @@
 //! only removed from the stored keys would come back from another server. A key is therefore listed as retired in the
 //! marker before it is removed.
 
-use mcdns_model::site::records::KeyState;
+use mcdns_model::{command, site::records::KeyState};
 
 use super::{Current, Keeper, Key, KeyId, Keys, Marker, MarkerText, parse_marker};
 use crate::{
@@ -68,9 +68,9 @@ impl<S: Storage> Keeper<S> {
         let Some(keys) = united else {
             return Err(match found {
                 Some(found) if found.ids() == marker.current.listed() => StoreError::Lost(format!(
-                    "another site has retired its keys, and no others are left (choose the keys of one site by running \
-                     `mcdns dnssec adopt {}` there)",
-                    self.apex
+                    "another site has retired its keys, and no others are left (choose the keys of one site by \
+                     running {} there)",
+                    command!("mcdns dnssec adopt {}", self.apex)
                 )),
                 Some(found) => self.conflict(&found.ids(), "the zone has", marker.current.listed()),
                 None => self.lost(),
@@ -104,8 +104,9 @@ impl<S: Storage> Keeper<S> {
             if !marker.retired.contains(&history.wanted) && keys.all().all(is_replaced) {
                 return Err(StoreError::Outdated(format!(
                     "site {site} has replaced its keys with key {}, which has not arrived (if that key is lost, keep \
-                     the stored ones with `mcdns dnssec adopt {}`)",
-                    history.wanted.tag, self.apex
+                     the stored ones with {})",
+                    history.wanted.tag,
+                    command!("mcdns dnssec adopt {}", self.apex)
                 )));
             }
         }
@@ -147,11 +148,10 @@ impl<S: Storage> Keeper<S> {
         for (site, state) in &peers.view.servers {
             let mut offered = peers.offers.get(site).into_iter().flat_map(|offer| offer.keys.all());
             if *state == Some(KeyState::Held) || offered.any(|key| !marker.retired.contains(&key.id)) {
-                return Err(ActionError::Refused(format!(
-                    "site {site} may still have the keys\n  help: delete {}, and that site restores them; if the site \
-                     is gone, unlink it",
-                    self.store
-                )));
+                return Err(ActionError::refused(
+                    format!("site {site} may still have the keys"),
+                    format!("delete {}, and that site restores them; if the site is gone, unlink it", self.store),
+                ));
             }
         }
         Ok(())

@@ -23,7 +23,7 @@ use std::sync::Mutex;
 
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::site::records::KeyHistory;
+use mcdns_model::{command, help, site::records::KeyHistory};
 
 use super::{
     RolloverError,
@@ -191,20 +191,19 @@ impl<S: Storage> Keeper<S> {
         let failed = |error| ActionError::failed(&self.store, &error);
         match self.refresh(now).await {
             Err(StoreError::Damaged(_) | StoreError::Lost(_)) => {}
-            Err(StoreError::Awaited(why)) => return Err(ActionError::Refused(why)),
+            Err(StoreError::Awaited(why)) => return Err(ActionError::Refused(why, None)),
             Err(error) => return Err(failed(error)),
             Ok(_) => {
-                let text =
-                    "the keys are not lost\n  help: `mcdns dnssec rollover ZONE` replaces a key without an outage";
-                return Err(ActionError::Refused(text.to_owned()));
+                let help = help!("{} replaces a key without an outage", command!("mcdns dnssec rollover ZONE"));
+                return Err(ActionError::refused("the keys are not lost", help));
             }
         }
         let marker = parse_marker(&Ok(self.store.read_marker().await.map_err(failed)?));
         if self.in_use().is_some_and(|own| marker.admits(&own.ids())) {
-            return Err(ActionError::Refused(format!(
-                "this server still has the keys\n  help: delete {}, and it restores them",
-                self.store
-            )));
+            return Err(ActionError::refused(
+                "this server still has the keys",
+                format!("delete {}, and it restores them", self.store),
+            ));
         }
         self.may_replace_keys(&marker)?;
         let stored = self.store.read().await.map_err(failed)?;
@@ -227,7 +226,8 @@ impl<S: Storage> Keeper<S> {
             }
             (_, false) => return Err(ActionError::read_only()),
             (None, true) => {
-                let none = || ActionError::Refused(format!("{} is missing, and this server has no keys", self.store));
+                let none =
+                    || ActionError::Refused(format!("{} is missing, and this server has no keys", self.store), None);
                 let keys = self.in_use().ok_or_else(none)?;
                 self.store.write(&stored, &keys.to_text()).await.map_err(failed)?;
                 keys
@@ -333,9 +333,9 @@ impl<S: Storage> Keeper<S> {
 
     fn lost(&self) -> StoreError {
         StoreError::Lost(format!(
-            "it is missing, although the zone had keys (restore it from a backup or from the state directory of another \
-             server, or start over with `mcdns dnssec new-key {}`)",
-            self.apex
+            "it is missing, although the zone had keys (restore it from a backup or from the state directory of \
+             another server, or start over with {})",
+            command!("mcdns dnssec new-key {}", self.apex)
         ))
     }
 
@@ -343,10 +343,10 @@ impl<S: Storage> Keeper<S> {
         let tags = |keys: &[KeyId]| keys.iter().map(|key| key.tag.to_string()).collect::<Vec<_>>().join(" and ");
         StoreError::Lost(format!(
             "it has key {}, but {who} key {}, and no rollover leads there (restore the right keys, or accept the \
-             stored ones with `mcdns dnssec adopt {}`)",
+             stored ones with {})",
             tags(stored),
             tags(expected),
-            self.apex
+            command!("mcdns dnssec adopt {}", self.apex)
         ))
     }
 

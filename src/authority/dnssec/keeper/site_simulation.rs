@@ -366,7 +366,7 @@ fn a_new_key_is_refused_until_all_sites_have_lost_the_old_one() {
         world.sites[site].set_secret(None);
         world.sites[site].inbox.clear();
         world.sites[site].replace_pods();
-        assert!(matches!(finish(world.keeper(site, 0).new_key(0)), Err(ActionError::Refused(_))));
+        assert!(matches!(finish(world.keeper(site, 0).new_key(0)), Err(ActionError::Refused(..))));
     }
     world.exchange(SITES);
     finish(world.keeper(0, 0).new_key(0)).expect("a new key");

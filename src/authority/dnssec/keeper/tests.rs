@@ -69,8 +69,8 @@ fn an_unrelated_or_retired_key_is_used_only_after_a_command() {
         for keeper in [&keeper, &reader, &machine.sibling(false).start()] {
             assert_refuses(keeper, "adopt");
         }
-        assert!(matches!(finish(reader.adopt()), Err(ActionError::Refused(_))));
-        assert!(matches!(finish(keeper.new_key(0)), Err(ActionError::Refused(why)) if why.contains("still has")));
+        assert!(matches!(finish(reader.adopt()), Err(ActionError::Refused(..))));
+        assert!(matches!(finish(keeper.new_key(0)), Err(ActionError::Refused(why, _)) if why.contains("still has")));
         finish(keeper.adopt()).expect("adopted");
         assert_eq!([&keeper, &reader].map(refresh), [Ok(other.ids()), Ok(other.ids())]);
     }
@@ -89,7 +89,7 @@ fn a_backup_from_the_start_of_a_finished_rollover_gives_only_its_new_key() {
 #[test]
 fn a_new_key_replaces_lost_keys_at_every_server() {
     let (machine, keeper) = signed();
-    assert!(matches!(finish(keeper.new_key(0)), Err(ActionError::Refused(why)) if why.contains("not lost")));
+    assert!(matches!(finish(keeper.new_key(0)), Err(ActionError::Refused(why, _)) if why.contains("not lost")));
     let old = refresh(&keeper);
     machine.host.borrow_mut().set_secret(None);
     let new = machine.sibling(false).start();

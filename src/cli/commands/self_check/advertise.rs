@@ -6,10 +6,12 @@ use std::{collections::BTreeSet, net::IpAddr};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    NamespacedName, check::delegation::delegation_help, collections::CollectBTree as _, view::is_private,
+    NamespacedName,
+    check::{Help, delegation::delegation_help},
+    collections::CollectBTree as _,
+    command, help,
+    view::is_private,
 };
-
-use crate::output::quote;
 
 /// What the advice depends on.
 pub(super) struct Installation<'a> {
@@ -24,29 +26,32 @@ pub(super) struct Installation<'a> {
 
 impl Installation<'_> {
     /// Returns the help for a name server of the zone `apex` that has no address.
-    pub(super) fn help(&self, apex: &OwnerName, server: &OwnerName) -> String {
+    pub(super) fn help(&self, apex: &OwnerName, server: &OwnerName) -> Help {
         let addresses = addresses_to_advertise(self.addresses);
         if addresses.is_empty() {
-            return format!("wait until Service {} has a load balancer address, and run `mcdns status`", self.service);
+            return help!(
+                "wait until Service {} has a load balancer address, and run {}",
+                self.service.to_string(),
+                command!("mcdns status")
+            );
         }
         let list = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-        let advertise = match self.release {
-            Some(release) => format!(
-                "run `helm upgrade {} deploy/chart --namespace {} --reuse-values --set 'advertise={{{list}}}'`",
-                quote(release),
-                self.service.namespace
-            ),
-            None => format!("set the chart value `advertise`, or serve.advertise, to [{list}]"),
+        let advertise = if let Some(release) = self.release {
+            let upgrade = command!("helm upgrade {} deploy/chart --namespace {}", release, self.service.namespace);
+            help!("run {}", upgrade.with_arguments(["--reuse-values", "--set", &format!("advertise={{{list}}}")]))
+        } else {
+            help!("set the chart value `advertise`, or serve.advertise, to [{list}]")
         };
         if self.has_linked_servers {
             // The name servers of the other sites are unknown until those advertise their addresses.
-            return format!(
-                "{advertise}, and likewise at each linked site; `mcdns check --delegation {apex} --context CONTEXT` \
-                 then shows the records for the parent zone"
+            return help!(
+                "{}, and likewise at each linked site; {} then shows the records for the parent zone",
+                advertise,
+                command!("mcdns check --delegation {} --context CONTEXT", apex)
             );
         }
         let name_servers = [(server.clone(), addresses)].into_iter().collect_btree();
-        format!("{advertise}, and {}", delegation_help(apex, &name_servers))
+        help!("{}, and {}", advertise, delegation_help(apex, &name_servers))
     }
 }
 
@@ -87,6 +92,6 @@ mod tests {
         let addresses = &addresses.split_whitespace().map(|one| one.parse::<IpAddr>().unwrap()).collect_btree();
         let installation = Installation { service, addresses, release, has_linked_servers };
         let help = installation.help(&"a.test".parse().unwrap(), &"ns1.a.test".parse().unwrap());
-        assert!(help.contains(expected), "{help}");
+        assert!(help.contains(expected), "{help:?}");
     }
 }

@@ -21,6 +21,7 @@ use mcdns_model::{
         delegation::{NameServers, ParentSays, ServerSays, ZoneSays, compare, delegation_help},
     },
     collections::CollectBTree as _,
+    command, help,
     site::SiteName,
 };
 use mcdns_runtime::State;
@@ -260,9 +261,9 @@ impl Zone {
         let message =
             format!("no key matches the parent's DS (key tag {tags}), so validating resolvers reject every name");
         let help = if keys.is_empty() {
-            "the zone is not signed; remove the DS from the parent zone".to_owned()
+            "the zone is not signed; remove the DS from the parent zone".into()
         } else {
-            format!("give the parent zone the DS that `mcdns dnssec ds {}` prints", self.apex)
+            help!("give the parent zone the DS that {} prints", command!("mcdns dnssec ds {}", self.apex))
         };
         vec![Finding::new(FindingCode::DelegationDs, message).help(help)]
     }
@@ -273,7 +274,9 @@ impl Zone {
         if let Some(servers) = &finding.object {
             finding.message = format!("{servers}: {}", finding.message);
         }
-        finding.help.get_or_insert_with(|| format!("run `mcdns check --delegation {apex}` outside the cluster"));
+        finding
+            .help
+            .get_or_insert_with(|| help!("run {} outside the cluster", command!("mcdns check --delegation {}", apex)));
         finding.about(format!("zone {apex}"))
     }
 
@@ -285,7 +288,7 @@ impl Zone {
     fn not_delegated(&self) -> Finding {
         let finding = Finding::new(Reason::NotDelegated, "the parent zone does not delegate it to mcdns");
         let records = delegation_help(&self.apex, &merge(self.views.last()));
-        let help = format!("if it should, {records}; then run `mcdns check --delegation {}`", self.apex);
+        let help = help!("if it should, {records}; then run {}", command!("mcdns check --delegation {}", self.apex));
         self.about_zone(finding.with_severity(Severity::Info).help(help))
     }
 }

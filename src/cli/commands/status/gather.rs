@@ -5,7 +5,11 @@ use anyhow::Result;
 use http::Method;
 use mcdns_admin::{ClusterSummary, overview::Overview};
 use mcdns_control::{installation, replicas::ReplicaError};
-use mcdns_model::check::checklist::{Check, HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict};
+use mcdns_model::{
+    check::checklist::{Check, HEALTHY_CONDITION, INSTALLATION_CONDITION, Verdict},
+    command, help,
+};
+use mcdns_runtime::Topic;
 
 use crate::commands::{
     admin_port::{AdminPort, SHORT_TIMEOUT, is_unavailable, unready_reason},
@@ -34,6 +38,8 @@ pub(super) struct Report {
     pub(super) server: Result<(AdminPort, Overview)>,
     /// Whether mcdns is installed in the host cluster. If so, the command never falls back to a local server.
     is_installed: bool,
+    /// Whether the Pods are fine, but no replica has answered.
+    pub(super) is_server_unreachable: bool,
     /// Why the current context could not be used.
     pub(super) skipped: Option<anyhow::Error>,
 }
@@ -65,7 +71,13 @@ fn find(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
         if !overview.leader && choice.admin.is_none() && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
             checks.extend(leader(choice).unwrap_or_default());
         }
-        Ok(Report { checks, server: Ok((port, overview)), is_installed: false, skipped: None })
+        Ok(Report {
+            checks,
+            server: Ok((port, overview)),
+            is_installed: false,
+            is_server_unreachable: false,
+            skipped: None,
+        })
     };
     if choice.prefers_cluster() {
         return match in_cluster(choice, filter) {
@@ -113,16 +125,17 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
         checks.extend(leader(choice).unwrap_or_default());
     }
     let flags = choice.flags(None);
-    for problem in checks.iter_mut().flat_map(|check| &mut check.problems) {
-        problem.help = flags.complete_kubectl(&problem.help);
+    for check in &mut checks {
+        check.add_flags(&flags);
     }
+    let mut is_server_unreachable = false;
     if let Ok((_, overview)) = &mut server {
         checks.extend(local_cordons(choice));
         if let Some(links) =
-            overview.checks.iter_mut().find(|check| check.name == "links" && !overview.sites.is_empty())
+            overview.checks.iter_mut().find(|check| check.name == Topic::Links.name() && !overview.sites.is_empty())
         {
             for message in sites::one_way_links(&sites::at_host(host, settings).unwrap_or_default(), &overview.sites) {
-                links.add(Verdict::Warning, message, sites::ONE_WAY_HELP);
+                links.add(Verdict::Warning, message, sites::one_way_help());
             }
             overview.verdicts.installation = overview.verdicts.installation.max(links.verdict);
         }
@@ -131,6 +144,7 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
     {
         checks.push(Check::new("agent", "the Pods have no admin port; a server site checks their reports"));
     } else if has_pods {
+        is_server_unreachable = true;
         let mut check = Check::new("server", "");
         check.add(
             Verdict::Error,
@@ -139,7 +153,7 @@ fn in_cluster(choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<Report> {
         );
         checks.push(check);
     }
-    Ok(Report { checks, server, is_installed, skipped: None })
+    Ok(Report { checks, server, is_installed, is_server_unreachable, skipped: None })
 }
 
 /// Returns a check with a warning for each cordon or uncordon that applies to a single replica, if there are any.
@@ -150,13 +164,14 @@ fn local_cordons(choice: ServerChoice<'_>) -> Option<Check> {
         // The check of the Pods reports a replica that is down.
         let clusters = port.clusters().unwrap_or_default();
         for ClusterSummary { name, cordoned, .. } in clusters.iter().filter(|cluster| cluster.cordon_overridden) {
-            let (request, opposite) = if *cordoned { ("cordon", "uncordon") } else { ("uncordon", "cordon") };
+            let cordon = command!("mcdns cordon {}", name);
+            let uncordon = command!("mcdns uncordon {}", name);
+            let (request, apply, end) =
+                if *cordoned { ("cordon", cordon, uncordon) } else { ("uncordon", uncordon, cordon) };
             let message =
                 format!("{} has a local {request} of {name}, which overrides the annotation", port.describe());
-            let help = format!(
-                "run `mcdns {request} {name}` to apply it to all replicas, or `mcdns {opposite} {name}` to end it"
-            );
-            check.add(Verdict::Warning, message, flags.complete(&help));
+            let help = help!("run {} to apply it to all replicas, or {} to end it", apply, end);
+            check.add(Verdict::Warning, message, help.with_flags(&flags));
         }
     }
     (check.verdict != Verdict::Ok).then_some(check)
@@ -183,23 +198,12 @@ fn ask(port: AdminPort, choice: ServerChoice<'_>, filter: Filter<'_>) -> Result<
         ("namespace", filter.namespace),
         ("all", filter.shows_all.then_some("true")),
     ];
-    let mut overview: Overview = port.request(
+    let port = choice.with_flags(port);
+    let overview: Overview = port.request(
         Method::GET,
         "overview",
         &query.map(|(key, value)| (key, value.map(str::to_owned))),
         SHORT_TIMEOUT,
     )?;
-    let flags = choice.flags(Some(&port));
-    for check in &mut overview.checks {
-        check.summary = flags.complete(&check.summary);
-    }
-    for problem in overview.checks.iter_mut().flat_map(|check| &mut check.problems) {
-        for text in [&mut problem.message, &mut problem.help].into_iter().chain(&mut problem.consequences) {
-            *text = flags.complete(text);
-        }
-    }
-    for help in overview.attention.iter_mut().filter_map(|item| item.help.as_mut()) {
-        *help = flags.complete(help);
-    }
     Ok((port, overview))
 }

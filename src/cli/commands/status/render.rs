@@ -7,6 +7,7 @@ use mcdns_model::{
         checklist::{Check, ScopeVerdicts, Verdict},
     },
     collections::StableSort as _,
+    command,
     units::clock_time,
 };
 use mcdns_runtime::now;
@@ -41,7 +42,10 @@ pub(super) fn impact(overview: &Overview, filter: Filter<'_>, output: Output) ->
     let counts: Vec<String> = workloads.by_state().map(|(_, label, count)| format!("{count} {label}")).collect();
     lines.push(match filter.namespace {
         Some(namespace) if total == 0 => {
-            format!("namespace {namespace} has no names; `mcdns explain KIND/NAME -n {namespace}` says why an object has none")
+            format!(
+                "namespace {namespace} has no names; {} says why an object has none",
+                command!("mcdns explain KIND/NAME -n {}", namespace)
+            )
         }
         Some(namespace) => format!("{} in namespace {namespace}: {}", plural(total, "workload"), counts.join(", ")),
         None => format!("{}: {}", plural(total, "workload"), counts.join(", ")),

@@ -11,6 +11,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
+    check::with_help,
     collections::SortedMap,
     discovery::{SYSTEM_NAMESPACE, SourceKind},
 };
@@ -35,13 +36,14 @@ impl Files {
         for policy in policies {
             let unreadable = || format!("the policy file {} cannot be read", policy.display());
             let is_file = fs::metadata(policy).with_context(unreadable)?.is_file();
-            ensure!(is_file, "{}: it is not a file\n  help: repeat --policy for each file", unreadable());
+            ensure!(is_file, with_help(format!("{}: it is not a file", unreadable()), "repeat --policy for each file"));
             let target = path::absolute(policy).with_context(unreadable)?;
             if targets.iter().all(|(_, known)| *known != target) {
                 targets.push((policy.as_path(), target));
             }
         }
-        Self::write(zone, &targets).context("cannot write temporary files\n  help: set TMPDIR to a writable directory")
+        Self::write(zone, &targets)
+            .context(with_help("cannot write temporary files", "set TMPDIR to a writable directory"))
     }
 
     /// `policies` has each file as the user named it, and its absolute path.

@@ -450,7 +450,7 @@ fn a_void_pin_names_the_site_that_has_other_tiers() {
     assert_eq!(site.condition("TiersDiffer"), None, "there is no pin");
     site.receive(Some(pin_by_person()));
     assert_eq!(site.condition("TiersDiffer").as_deref(), Some("site other has other tiers"));
-    let help = site.finding(Reason::PinVoid).expect("a void pin").help.expect("help");
+    let help = site.finding(Reason::PinVoid).expect("a void pin").help.expect("help").to_string();
     assert!(help.starts_with("site other has other tiers") && help.contains("and only then run"), "{help}");
     site.differ(Some(automatic("b | a")));
     assert_eq!(site.condition("TiersDiffer"), None);

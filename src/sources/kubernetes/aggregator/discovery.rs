@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     Object, ObjectKey, ObjectRef, ResourceKind,
-    check::{Finding, Reason, Severity},
+    check::{Finding, Help, Reason, Severity},
     collections::SortedMap,
 };
 
@@ -44,7 +44,7 @@ pub(super) fn take_disabled(
 pub(super) fn findings<'a>(
     watches: impl IntoIterator<Item = &'a WatchState>,
     is_healthy: bool,
-    grant: &str,
+    grant: &Help,
     subject: impl Fn(&str) -> ObjectRef,
 ) -> Vec<Finding> {
     let mut findings = SortedMap::new();

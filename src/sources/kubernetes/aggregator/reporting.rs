@@ -4,9 +4,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{
     ClusterName, Inventory, ObjectKey, ObjectRef, Resource, ResourceKind, Unreadable,
-    check::{Finding, Reason, Severity},
+    check::{Finding, Help, Reason, Severity},
     collections::SortedMap,
+    command,
     health::ProbeOutcome,
+    help,
 };
 use tokio::sync::watch;
 
@@ -118,11 +120,11 @@ fn host_report(watched: Watched<'_>, findings: &mut Vec<Finding>) -> ClusterRepo
     let of_kubefed = cluster.watches.iter().zip(&report.kinds).filter(|(one, _)| !one.row.is_discovery());
     findings.extend(of_kubefed.filter_map(|(one, report)| host_finding(one, report, cluster.awaits_traffic)));
     let watches_of = |server: Server| cluster.watches.iter().filter(move |one| one.stats.server == server);
-    let fix = "bind a ClusterRole with this permission in the Karmada API server";
+    let fix = &Help::from("bind a ClusterRole with this permission in the Karmada API server");
     findings.extend(discovery::findings(watches_of(Server::Karmada), true, fix, |kinds| {
         ObjectRef::KarmadaResource(kinds.into())
     }));
-    let fix = "upgrade the chart with the same sources";
+    let fix = &Help::from("upgrade the chart with the same sources");
     findings.extend(discovery::findings(watches_of(Server::Host), !report.is_lost(), fix, |kinds| {
         ObjectRef::HostResource(kinds.into())
     }));
@@ -154,15 +156,15 @@ fn member_report(
     for (kind, (reason, why)) in &problems {
         let mut finding = about(*reason, why).with_watched(kind.as_str());
         if is_joined && *reason == Reason::ResourceForbidden {
-            finding = finding.help(format!("run `mcdns join {name}` again to restore its rights"));
+            finding = finding.help(help!("run {} again to restore its rights", command!("mcdns join {}", name)));
         }
         findings.push(finding);
     }
     let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let fix = if is_kubefed {
-        format!("run `mcdns join {name}` again to grant the rights of the enabled sources")
+        help!("run {} again to grant the rights of the enabled sources", command!("mcdns join {}", name))
     } else {
-        member.settings().advice().to_owned()
+        member.settings().advice()
     };
     findings.extend(discovery::findings(&member.cluster.watches, is_ready, &fix, |_| entry.into()));
     // If another controller writes the member's health, the member can be Ready although mcdns cannot reach it. A

@@ -6,13 +6,9 @@ use std::{
 };
 
 use kube::Config;
-use mcdns_model::check::causes;
+use mcdns_model::check::{HasHelp as _, Help, causes};
 
-use crate::kubernetes::{
-    client::{ClientError, watching_client},
-    kubeconfig,
-    member_client::BuiltClient,
-};
+use crate::kubernetes::{client::watching_client, kubeconfig, member_client::BuiltClient};
 
 /// The minimum time between two reads of the kubeconfig after a rejection.
 const LOGIN_PAUSE: Duration = Duration::from_mins(1);
@@ -54,10 +50,10 @@ impl Login {
 fn connect(context: &ContextRef) -> Result<BuiltClient, String> {
     let config = read_config(context).map_err(|error| format!("the kubeconfig cannot be used: {}", causes(&error)))?;
     let server = config.cluster_url.to_string();
-    let client = watching_client(config).map_err(|error| match error {
-        ClientError::NoProgram { ref source, .. } => error.to_string().replace("\n  help: ", &format!(": {source}; ")),
-        ClientError::Program { .. } => error.to_string().replace("\n  help: ", "; "),
-        other => causes(&other),
+    let client = watching_client(config).map_err(|error| {
+        let mut text = Help::from(causes(&error));
+        error.helps().into_iter().for_each(|help| text.push_clause(help));
+        text.as_str().to_owned()
     })?;
     Ok(BuiltClient::of_context(client, &server))
 }

@@ -21,6 +21,7 @@ use mcdns_model::{
     Timestamp,
     check::{Finding, Reason, shorten},
     collections::{CollectBTree as _, SortedMap},
+    command, help,
     site::{
         Link, Links, SiteName, SiteRole,
         operations::{Orders, orders},
@@ -129,7 +130,7 @@ impl SiteDirectory {
             }
             next.findings.extend(problem.map(|why| {
                 let finding = Finding::new(Reason::SiteInvalid, why).about(format!("Site {}/{name}", self.namespace));
-                finding.help("correct the Site, or run `mcdns link CONTEXT...` again")
+                finding.help(help!("correct the Site, or run {} again", command!("mcdns link CONTEXT...")))
             }));
         }
         next.own = next.own_name(memory);
@@ -167,9 +168,10 @@ impl SiteDirectory {
         let Self { own, configured, namespace, .. } = self;
         (!configured.is_empty() && own != configured).then(|| {
             let message = format!("site.name is `{configured}`, but this site is linked as {own}, and keeps that name");
-            Finding::new(Reason::SiteInvalid, message)
-                .about(format!("Site {namespace}/{own}"))
-                .help(format!("set site.name to {own}; to rename the site, run `mcdns unlink {own}` and link it again"))
+            Finding::new(Reason::SiteInvalid, message).about(format!("Site {namespace}/{own}")).help(help!(
+                "set site.name to {own}; to rename the site, run {} and link it again",
+                command!("mcdns unlink {}", own)
+            ))
         })
     }
 

@@ -18,7 +18,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
     check::{Reason, shorten},
     collections::SortedMap,
-    level_label,
+    command, help, level_label,
     traffic::{
         Affinity, ExternalTarget, Failback, FailoverPolicy, Policy, ReadinessPolicy, Tier, Weights, WhenNone,
         failback::{PinId, PinRequest},
@@ -162,7 +162,7 @@ fn resume(text: &str) -> Result<BTreeSet<PinId>, FieldError> {
             return Ok(id.into());
         }
         let error = FieldError::invalid("spec.failover.resume", format!("`{}` is not the ID of a pin", shorten(id)));
-        Err(error.help("copy the six characters of the ID from `mcdns findings`, such as f3a9c7"))
+        Err(error.help(help!("copy the six characters of the ID from {}, such as f3a9c7", command!("mcdns findings"))))
     })
     .collect()
 }
