@@ -19,14 +19,14 @@ pub(super) const SHAPES: [Shape; 11] = [
     Shape { what: "host names of a Service", limit: 20_000, build: service_hosts },
     Shape { what: "host names of an Ingress", limit: 5000, build: ingress_hosts },
     Shape { what: "targets of a Service with 1,500 host names", limit: 2000, build: targets },
-    Shape { what: "status entries of a Service", limit: 4000, build: status_entries },
+    Shape { what: "status entries of a Service", limit: 10_000, build: status_entries },
     Shape { what: "record sets of one name", limit: 100, build: record_sets },
     Shape { what: "Ingresses of one name", limit: 3000, build: shared_host },
     Shape { what: "chained targets", limit: 1000, build: chained_targets },
     Shape { what: "policies", limit: 1000, build: policies },
     Shape { what: "tiers of a policy", limit: 1000, build: tiers },
     Shape { what: "Drains", limit: 1000, build: drains },
-    Shape { what: "entries of a DNSEndpoint", limit: 10_000, build: endpoint_entries },
+    Shape { what: "entries of a DNSEndpoint", limit: 50_000, build: endpoint_entries },
 ];
 
 #[derive(Debug, Clone, Copy)]

@@ -1,4 +1,4 @@
-//! Size limits for routes, Ingresses and annotated Services, so that one huge object cannot stall the engine.
+//! Size limits for routes, Ingresses, Services and DNSEndpoints, so that one huge object cannot stall the engine.
 //!
 //! A *host* here is a host name that the object asks for.
 
@@ -20,7 +20,13 @@ const MAX_PARENTS: usize = 256;
 const MAX_SERVICE_HOSTS: usize = 20_000;
 const MAX_SERVICE_PAIRS: usize = 3_000_000;
 
-/// Refuses a route, an Ingress or a Service that is too large.
+/// On bare metal, a status may list every node.
+const MAX_STATUS_ENTRIES: usize = 10_000;
+const MAX_STATUS_PAIRS: usize = 3_000_000;
+/// More than a Kubernetes API server stores in one object.
+const MAX_ENDPOINT_ENTRIES: usize = 50_000;
+
+/// Refuses an object that is too large.
 pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
     let count = |services: Option<&Vec<_>>| services.map_or(0, Vec::len);
     let (annotations, hosts, backends, parents) = match resource {
@@ -45,6 +51,9 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
             (&object.annotations, object.fact.hosts().len(), backends, parents)
         }
         Resource::Service(service) => return check_service(service),
+        Resource::DnsEndpoint(entries) => {
+            return check_sizes("spec.endpoints", &[(entries.len(), MAX_ENDPOINT_ENTRIES, "entries")]);
+        }
         _ => return Ok(()),
     };
     let hosts = hosts + annotations.hosts("hostname").len();
@@ -55,7 +64,11 @@ pub(in crate::objects) fn check(resource: &Resource) -> Result<(), FieldError> {
         (parents, MAX_PARENTS, "parents"),
         (pairs, MAX_PAIRS, "pairs of a host and a parent or target"),
     ];
-    check_sizes("spec", &sizes)
+    check_sizes("spec", &sizes)?;
+    match resource {
+        Resource::Ingress(ingress) => check_status(hosts, ingress.load_balancer.len()),
+        _ => Ok(()),
+    }
 }
 
 fn check_service(service: &ServiceFact) -> Result<(), FieldError> {
@@ -67,7 +80,14 @@ fn check_service(service: &ServiceFact) -> Result<(), FieldError> {
         pairs = annotated.len().saturating_mul(annotations.targets().map_or(0, |all| all.len()));
     }
     let sizes = [(hosts, MAX_SERVICE_HOSTS, "hosts"), (pairs, MAX_SERVICE_PAIRS, "pairs of a host and a target")];
-    check_sizes("metadata.annotations", &sizes)
+    check_sizes("metadata.annotations", &sizes)?;
+    check_status(hosts, service.load_balancer.len())
+}
+
+fn check_status(hosts: usize, entries: usize) -> Result<(), FieldError> {
+    let pairs = hosts.saturating_mul(entries);
+    let sizes = [(entries, MAX_STATUS_ENTRIES, "entries"), (pairs, MAX_STATUS_PAIRS, "pairs of a host and an entry")];
+    check_sizes("status.loadBalancer.ingress", &sizes)
 }
 
 /// Takes each size with its limit and its unit.

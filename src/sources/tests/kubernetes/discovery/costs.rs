@@ -177,6 +177,32 @@ fn an_object_lists_some_findings_of_each_cause_and_counts_the_rest() {
     assert_eq!(count("further findings of this kind about this object: 10\n"), 2);
 }
 
+#[rstest]
+#[case::at_the_limit(1, 10_000, None)]
+#[case::entries(1, 10_001, Some("has 10001 entries, and the limit is 10000"))]
+#[case::pairs(1000, 3001, Some("has 3001000 pairs of a host and an entry, and the limit is 3000000"))]
+fn a_status_beyond_its_limit_is_refused(#[case] names: usize, #[case] entries: usize, #[case] error: Option<&str>) {
+    let entries: Vec<_> = (0..entries).map(|n| json!({"ip": format!("52.0.{}.{}", n / 250, n % 250 + 1)})).collect();
+    let with_entries = |object: String| object.replace(r#"[{"ip":"192.0.2.1"}]"#, &json!(entries).to_string());
+    let hosts = hosts(names);
+    for object in [service("web", "192.0.2.1", &[("hostname", &hosts.join(","))]), ingress("web", "192.0.2.1", &hosts)]
+    {
+        let findings = federation(&[(OHIO, &with_entries(object))]).findings();
+        assert_eq!(findings.contains("status.loadBalancer.ingress: has"), error.is_some(), "{findings}");
+        assert!(findings.contains(error.unwrap_or_default()), "{findings}");
+    }
+}
+
+#[test]
+fn a_dns_endpoint_beyond_its_limit_is_refused() {
+    let endpoint = json!({
+        "apiVersion": "externaldns.k8s.io/v1alpha1", "kind": "DNSEndpoint",
+        "metadata": {"name": "web", "namespace": "shop"}, "spec": {"endpoints": vec![json!({}); 50_001]},
+    });
+    let findings = federation(&[("host/endpoint.json", &endpoint.to_string())]).findings();
+    assert!(findings.contains("spec.endpoints: has 50001 entries, and the limit is 50000"), "{findings}");
+}
+
 #[test]
 fn a_losing_policy_has_one_finding_for_all_host_names() {
     assert_eq!(with_reason(&rival_policies(5), Reason::PolicyConflict).len(), 4);
