@@ -232,12 +232,7 @@ impl fmt::Display for DrainSummary {
 impl DrainRequest {
     /// Checks the request against an engine, and finds the drain that it creates or changes. `writable` is the source
     /// that the caller can change.
-    pub fn plan(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> Result<DrainPlan, String> {
-        self.check(cluster, engine, writable).map_err(|error| error.to_string())
-    }
-
-    /// [`DrainRequest::plan`] with an error that names the parameter.
-    pub(crate) fn check(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> error::Result<DrainPlan> {
+    pub fn plan(&self, cluster: &str, engine: &Engine, writable: &DrainSource) -> error::Result<DrainPlan> {
         let all = DrainSummary::all(engine, None);
         let request = self.resolved(cluster, engine);
         let existing = all.iter().find(|drain| *drain.cluster == *cluster && request.has_scope_of(drain));
@@ -393,7 +388,7 @@ pub(crate) async fn start(
     let host = admin.host_for(scope)?;
     let writable = if host.is_some() { DrainSource::Host } else { DrainSource::Admin };
     let checked = admin.view(move |state| {
-        let plan = request.check(&cluster, state.engine(), &writable)?;
+        let plan = request.plan(&cluster, state.engine(), &writable)?;
         let existing = DrainSummary::of(state.engine(), &plan.name, Some(now()));
         let stale = state.sites().operations.stale_copy(&plan.name).cloned();
         Ok::<_, ApiError>((plan, existing.filter(|drain| drain.source != writable), stale))

@@ -77,7 +77,7 @@ impl SimulateQuery {
         Ok(match action {
             Action::Fail => Scenario::Fail { clusters: list(&cluster), regions: list(&region) },
             Action::Drain => {
-                let plan = drain.check(&cluster, engine, &DrainSource::Admin)?;
+                let plan = drain.plan(&cluster, engine, &DrainSource::Admin)?;
                 Scenario::Drain(plan.name, plan.spec)
             }
             Action::Undrain => {

@@ -3,10 +3,7 @@
 use std::{fmt::Display, fs, path::Path};
 
 use clap::{CommandFactory as _, error::ErrorKind};
-use mcdns_model::{
-    check::{Command, CommandFlags},
-    command,
-};
+use mcdns_model::check::{Command, CommandFlags};
 
 use super::command_line::CommandLine;
 

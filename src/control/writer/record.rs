@@ -13,6 +13,7 @@ use mcdns_api::{DnsEndpoint, Standing, StandingKey, StandingKind};
 use mcdns_model::{
     NamespacedName, RecordId, RecordKind, Requester,
     check::{Finding, Reason},
+    command, help,
     site::config::REMOTE_RECORD_LABEL,
 };
 use serde_json::{Value, json};
@@ -288,7 +289,8 @@ pub(super) fn is_of_unknown_hold(shared: &Shared, key: &RecordId, endpoint: &Sta
     let StandingKey { namespace, name, .. } = endpoint;
     let Resource { plural, group, .. } = resource(endpoint.kind);
     let message = format!("{key} was part of a mass deletion, and this replica cannot tell whether that was intended");
-    let help = format!("if it was: kubectl delete {plural}.{group} {name} --namespace {namespace}");
+    let help =
+        help!("if it was: {}", command!("kubectl delete {}.{} {} --namespace {}", plural, group, name, namespace));
     let regarding = Regarding { uid: Some(existing.uid.clone()), ..shared.regarding(endpoint) };
     shared.warn(regarding, &Finding::new(Reason::OrphanKept, message).help(help));
     true
