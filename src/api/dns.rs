@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::meta::{Condition, LoadBalancerStatus, Metadata};
 
 /// Group and version of every kind here.
-pub const API_VERSION: &str = "multiclusterdns.kubefed.io/v1alpha1";
+pub const API_VERSION: &str = crate::resources::DOMAINS.api_version;
 
 /// A zone that names are made in. The fields are top-level: there is no `spec`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

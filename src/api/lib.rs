@@ -18,6 +18,7 @@ pub mod heartbeat;
 pub mod meta;
 pub mod policy;
 pub mod report;
+pub mod resources;
 pub mod site;
 pub mod standing;
 pub mod token;

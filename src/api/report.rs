@@ -7,12 +7,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::resources::REPORTS;
+
 pub use crate::traffic::API_VERSION;
 
 /// The kind.
-pub const KIND: &str = "SiteReport";
+pub const KIND: &str = REPORTS.kind;
 /// The name of the resource in paths and roles.
-pub const PLURAL: &str = "sitereports";
+pub const PLURAL: &str = REPORTS.plural;
 
 /// `spec` of a `SiteReport`, which is the index of a report or one of its shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -37,5 +39,5 @@ impl SiteReportSpec {
 
 /// Returns the path of the reports in a namespace.
 pub fn path(namespace: &str) -> String {
-    format!("/apis/{API_VERSION}/namespaces/{namespace}/{PLURAL}")
+    REPORTS.path(Some(namespace))
 }

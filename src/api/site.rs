@@ -7,13 +7,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::meta::Condition;
 pub use crate::{federation::SecretReference, traffic::API_VERSION};
+use crate::{meta::Condition, resources::SITES};
 
 /// The kind.
-pub const KIND: &str = "Site";
+pub const KIND: &str = SITES.kind;
 /// The name of the resource in paths and roles.
-pub const PLURAL: &str = "sites";
+pub const PLURAL: &str = SITES.plural;
 /// The name of the Lease that a site renews at every server.
 pub const HEARTBEAT_LEASE: &str = "mcdns-heartbeat";
 /// Annotation of a server's own Site: the links that were ended there, as `name=epoch` with commas, newest first.
@@ -111,7 +111,7 @@ pub struct SiteStatus {
 
 /// Returns the path of the Sites in a namespace.
 pub fn path(namespace: &str) -> String {
-    format!("/apis/{API_VERSION}/namespaces/{namespace}/{PLURAL}")
+    SITES.path(Some(namespace))
 }
 
 /// Returns the namespace that a site writes to at other servers.

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Group and version of both kinds.
-pub const API_VERSION: &str = "mcdns.io/v1alpha1";
+pub const API_VERSION: &str = crate::resources::POLICIES.api_version;
 
 /// A record object or a workload in the policy's namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use kube::core::{DynamicObject, ObjectMeta, TypeMeta};
+use mcdns_api::resources;
 use mcdns_model::{
     EndpointEntry, EndpointFamily, ObjectKey, Resource, ResourceKind,
     check::causes,
@@ -12,7 +14,8 @@ use mcdns_model::{
 use serde_json::{Value, json};
 
 use crate::{
-    host::{self, ApiError, ApiPath, Host},
+    host::{ApiError, ApiPath, Host},
+    objects::Object,
     traffic,
 };
 
@@ -22,41 +25,38 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Returns the manifest of a copy. The manifest keeps the copy's version annotation (its `stamp`), so that linked sites
 /// do not mistake the new object for a newer edit.
 pub fn manifest(copy: &SiteCopy) -> Result<Value, String> {
+    build(copy, ObjectMeta::default())
+}
+
+/// Builds the manifest on the metadata of an existing object, or on empty metadata.
+fn build(copy: &SiteCopy, mut metadata: ObjectMeta) -> Result<Value, String> {
     let key = &copy.content.key;
-    let Some((api_path, mut object)) = api_path_of(key).zip(body(&copy.content)) else {
+    let Some((api_path, data)) = api_path_of(key).zip(body(&copy.content)) else {
         return Err(format!(
             "reports have only the placement of a {}; apply its manifest there first",
             key.kind.as_str()
         ));
     };
-    object["apiVersion"] = json!(format!("{}/{}", api_path.resource.group, api_path.resource.version));
-    object["kind"] = json!(key.kind.as_str());
-    object["metadata"] = json!({"namespace": key.namespace, "name": key.name});
-    annotate(&mut object, copy);
-    Ok(object)
-}
-
-/// Copies the annotations for the version and for the split-horizon views to `object`.
-fn annotate(object: &mut Value, copy: &SiteCopy) {
-    let annotations = &mut object["metadata"]["annotations"];
-    annotations[STAMP_ANNOTATION] = json!(copy.stamp.annotation());
+    metadata.namespace = Some(key.namespace.to_string());
+    metadata.name = Some(key.name.to_string());
+    let annotations = metadata.annotations.get_or_insert_default();
+    annotations.insert(STAMP_ANNOTATION.to_owned(), copy.stamp.annotation());
+    annotations.remove(VIEW_ANNOTATION);
     if let Some(views) = &copy.content.object.views {
-        annotations[VIEW_ANNOTATION] = json!(views.iter().cloned().collect::<Vec<_>>().join(","));
-    } else if let Some(all) = annotations.as_object_mut() {
-        all.remove(VIEW_ANNOTATION);
+        annotations.insert(VIEW_ANNOTATION.to_owned(), views.iter().cloned().collect::<Vec<_>>().join(","));
     }
+    let types = TypeMeta { api_version: api_path.resource.api_version.into(), kind: api_path.resource.kind.into() };
+    Ok(json!(DynamicObject { types: Some(types), metadata, data }))
 }
 
 /// Creates the object, or replaces the spec of an existing copy. Its namespace must exist.
 pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> {
-    let (host, key, mut object) = (Host::new(client), &copy.content.key, manifest(copy)?);
+    let host = Host::new(client);
+    let key = &copy.content.key;
+    let object = manifest(copy)?;
     let api_path = api_path_of(key).ok_or("sites do not share its kind")?;
-    let result = match host.read(api_path, TIMEOUT).await {
-        Ok(mut existing) => {
-            object["metadata"] = existing["metadata"].take();
-            annotate(&mut object, copy);
-            host.replace(api_path, &object, TIMEOUT).await
-        }
+    let result = match host.read::<Object>(api_path, TIMEOUT).await {
+        Ok(existing) => host.replace(api_path, &build(copy, existing.metadata)?, TIMEOUT).await,
         Err(ApiError::NotFound) => host.create(api_path, &object, TIMEOUT).await,
         Err(error) => Err(error),
     };
@@ -69,15 +69,15 @@ pub async fn store(client: kube::Client, copy: &SiteCopy) -> Result<(), String> 
 /// Returns the API path of an object that sites share.
 pub(crate) fn api_path_of(key: &ObjectKey) -> Option<ApiPath<'_>> {
     let resource = match key.kind {
-        ResourceKind::Domain => host::DOMAINS,
-        ResourceKind::TrafficPolicy => host::POLICIES,
-        ResourceKind::Drain => host::DRAINS,
-        ResourceKind::ServiceRecord => host::SERVICE_RECORDS,
-        ResourceKind::IngressRecord => host::INGRESS_RECORDS,
-        ResourceKind::ServicePlacement => host::FEDERATED_SERVICES,
-        ResourceKind::IngressPlacement => host::FEDERATED_INGRESSES,
-        ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => host::ENDPOINTS,
-        ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => host::EXTERNAL_DNS_ENDPOINTS,
+        ResourceKind::Domain => resources::DOMAINS,
+        ResourceKind::TrafficPolicy => resources::POLICIES,
+        ResourceKind::Drain => resources::DRAINS,
+        ResourceKind::ServiceRecord => resources::SERVICE_RECORDS,
+        ResourceKind::IngressRecord => resources::INGRESS_RECORDS,
+        ResourceKind::ServicePlacement => resources::FEDERATED_SERVICES,
+        ResourceKind::IngressPlacement => resources::FEDERATED_INGRESSES,
+        ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => resources::ENDPOINTS,
+        ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => resources::EXTERNAL_DNS_ENDPOINTS,
         _ => return None,
     };
     Some(ApiPath::object(resource, &key.namespace, &key.name))

@@ -6,6 +6,7 @@ use kube::{
     Api,
     api::{DynamicObject, ListParams, Patch, PatchParams},
 };
+use mcdns_crds::resources::CLUSTERS;
 use mcdns_dns::OwnerName;
 use mcdns_engine::CORDON_ANNOTATION;
 use mcdns_model::{check::OneLine, command, help};
@@ -74,8 +75,7 @@ pub(crate) fn is_cordon(value: Option<&str>) -> bool {
 }
 
 pub(crate) fn clusters(host: &kube::Client, namespace: &str) -> Api<DynamicObject> {
-    let resource = objects::resource("core.kubefed.io/v1beta1", "KubeFedCluster");
-    Api::namespaced_with(host.clone(), namespace, &resource)
+    objects::namespaced(host, CLUSTERS, namespace)
 }
 
 /// A KubeFedCluster; `None` if the host has the kind, but no such object.

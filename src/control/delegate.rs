@@ -4,6 +4,9 @@
 use std::time::Duration;
 
 use kube::Client;
+use mcdns_api::resources::{
+    ACCESS_REVIEWS, CLUSTERS, DOMAINS, DRAINS, OWN_ACCESS_REVIEWS, Resource, SECRETS, SERVICE_RECORDS, TOKEN_REVIEWS,
+};
 use mcdns_model::{
     site::operations::{Order, Subject},
     traffic::Drain,
@@ -13,17 +16,14 @@ use serde_json::{Value, json};
 use crate::{
     ApiError, cordon,
     drain::{self, DrainError, StoredDrain},
-    host::{ApiPath, CLUSTERS, DOMAINS, DRAINS, Host, Resource, SERVICE_RECORDS},
+    host::{ApiPath, Host, parse},
     join::ControlError,
+    objects::{Object, ReviewStatus, User},
     orders::OrderStore,
 };
 
 /// Timeout of one TokenReview or SubjectAccessReview.
 const TIMEOUT: Duration = Duration::from_secs(4);
-const TOKEN_REVIEWS: Resource = Resource { group: "authentication.k8s.io", version: "v1", plural: "tokenreviews" };
-const ACCESS_REVIEWS: Resource =
-    Resource { group: "authorization.k8s.io", version: "v1", plural: "subjectaccessreviews" };
-const OWN_REVIEWS: Resource = Resource { plural: "selfsubjectaccessreviews", ..ACCESS_REVIEWS };
 
 /// The host cluster, used with the credentials of this replica on behalf of a caller.
 #[derive(Clone)]
@@ -75,9 +75,9 @@ impl Delegate {
 
     /// Authenticates a token by TokenReview, and authorizes its user by SubjectAccessReview.
     pub async fn review(&self, token: &str, permission: &Permission) -> Result<Review, ApiError> {
-        let status = self.create(TOKEN_REVIEWS, "TokenReview", json!({"token": token})).await?;
-        let user = &status["user"];
-        let Some(name) = user["username"].as_str().filter(|_| status["authenticated"] == true) else {
+        let status = self.create(TOKEN_REVIEWS, json!({"token": token})).await?;
+        let User { username, uid, groups, extra } = status.user;
+        let Some(name) = username.filter(|_| status.authenticated) else {
             return Ok(Review::Unauthenticated);
         };
         let system = &*self.namespace;
@@ -87,23 +87,23 @@ impl Delegate {
             Permission::Drain => (&["create", "update"], DRAINS, system, ""),
             Permission::Undrain => (&["delete"], DRAINS, system, ""),
             Permission::Release => (&["patch"], DOMAINS, system, ""),
-            Permission::Rollover(secret) => (&["update"], crate::host::SECRETS, system, &**secret),
+            Permission::Rollover(secret) => (&["update"], SECRETS, system, &**secret),
         };
         for verb in verbs {
             let spec = json!({
-                "user": name, "uid": user["uid"], "groups": user["groups"], "extra": user["extra"],
+                "user": name, "uid": uid, "groups": groups, "extra": extra,
                 "resourceAttributes":
                     {"verb": verb, "group": group, "resource": plural, "namespace": namespace, "name": object},
             });
-            if self.create(ACCESS_REVIEWS, "SubjectAccessReview", spec).await?["allowed"] != true {
+            if !self.create(ACCESS_REVIEWS, spec).await?.allowed {
                 let scope =
                     if namespace.is_empty() { "all namespaces".to_owned() } else { format!("namespace {system}") };
                 let resource = format!("{plural}.{group}");
                 let right = format!("{verb} {} in {scope}", resource.trim_end_matches('.'));
-                return Ok(Review::Denied { user: name.to_owned(), right });
+                return Ok(Review::Denied { user: name, right });
             }
         }
-        Ok(Review::Allowed(name.to_owned()))
+        Ok(Review::Allowed(name))
     }
 
     /// Sets the cordon annotation with a reason, which may be empty, or removes it.
@@ -141,7 +141,7 @@ impl Delegate {
             let attributes = json!({"verb": verb, "group": group, "resource": plural, "namespace": self.namespace});
             let spec = json!({"resourceAttributes": attributes});
             if orders.iter().any(|order| matches!(order.subject, Subject::Cordon(_)) == is_cordon)
-                && self.create(OWN_REVIEWS, "SelfSubjectAccessReview", spec).await?["allowed"] != true
+                && !self.create(OWN_ACCESS_REVIEWS, spec).await?.allowed
             {
                 let rule = format!("{{apiGroups: [{group}], resources: [{plural}], verbs: [{verb}]}}");
                 return Err(ApiError::Forbidden { rule, namespace: self.namespace.clone() });
@@ -151,10 +151,10 @@ impl Delegate {
     }
 
     /// Creates a TokenReview or an access review, and returns its status.
-    async fn create(&self, resource: Resource, kind: &str, spec: Value) -> Result<Value, ApiError> {
-        let review =
-            json!({"apiVersion": format!("{}/{}", resource.group, resource.version), "kind": kind, "spec": spec});
-        Ok(Host::new(self.client.clone()).create(ApiPath::object(resource, "", ""), &review, TIMEOUT).await?["status"]
-            .take())
+    async fn create(&self, resource: Resource, spec: Value) -> Result<ReviewStatus, ApiError> {
+        let review = json!({"apiVersion": resource.api_version, "kind": resource.kind, "spec": spec});
+        let created =
+            Host::new(self.client.clone()).create(ApiPath::object(resource, "", ""), &review, TIMEOUT).await?;
+        Ok(parse::<Object<Value, ReviewStatus>>(created)?.status)
     }
 }

@@ -3,17 +3,18 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_api::{Condition, policy::LastValid};
+use mcdns_api::{Condition, Metadata, policy::LastValid, resources::DRAINS};
 use mcdns_model::{
     check::{HasHelp, Help, OneLine, causes},
     traffic::{Drain, DrainStatus},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     ApiError,
-    host::{ApiPath, DRAINS, Host},
+    host::{ApiPath, Host, parse},
     installation::apply_crds_help,
+    objects::{Conditions, List, Object, view},
     traffic::wire,
 };
 
@@ -52,10 +53,7 @@ pub struct DrainError {
 /// Returns all Drains of a namespace.
 pub async fn list(host: &Client, namespace: &str) -> Result<Vec<StoredDrain>, DrainError> {
     let list = Host::new(host.clone()).read(ApiPath::object(DRAINS, namespace, ""), TIMEOUT).await;
-    let drains = list.and_then(|list| {
-        let items = list["items"].as_array().ok_or(ApiError::Garbage { message: "a list without items".to_owned() })?;
-        Ok(items.iter().map(StoredDrain::of).collect())
-    });
+    let drains = list.map(|list: List<Object>| list.items.iter().map(StoredDrain::of).collect());
     drains.map_err(|error| DrainError { action: format!("list the Drains of {}", OneLine(namespace)), error })
 }
 
@@ -73,13 +71,12 @@ pub async fn apply(host: &Client, namespace: &str, name: &str, drain: &Drain) ->
     let spec = &wire::drain_spec(drain);
     let attempt = || async move {
         if let Some(mut object) = find(host, api_path).await? {
-            object["spec"] = spec.clone();
-            return host.replace(api_path, &object, TIMEOUT).await;
+            object.spec = spec.clone();
+            return parse(host.replace(api_path, &json!(object), TIMEOUT).await?);
         }
-        let api_version = format!("{}/{}", DRAINS.group, DRAINS.version);
-        let metadata = json!({"namespace": namespace, "name": name});
-        let object = json!({"apiVersion": api_version, "kind": "Drain", "metadata": metadata, "spec": spec});
-        host.create(api_path, &object, TIMEOUT).await
+        let metadata = Metadata::named(namespace, name);
+        let object = json!({"apiVersion": DRAINS.api_version, "kind": DRAINS.kind, "metadata": metadata, "spec": spec});
+        parse(host.create(api_path, &object, TIMEOUT).await?)
     };
     let object = retry_conflicts(attempt).await.map_err(|error| DrainError::new("write", api_path, error))?;
     Ok(StoredDrain::of(&object))
@@ -90,8 +87,7 @@ pub async fn delete(host: &Client, namespace: &str, name: &str) -> Result<bool, 
     let (host, api_path) = (&Host::new(host.clone()), ApiPath::object(DRAINS, namespace, name));
     let attempt = || async move {
         let Some(object) = find(host, api_path).await? else { return Ok(false) };
-        let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
-        match host.delete(api_path, text("uid"), text("resourceVersion"), TIMEOUT).await {
+        match host.delete(api_path, object.uid(), object.resource_version(), TIMEOUT).await {
             Err(ApiError::NotFound) => Ok(false),
             deleted => deleted.map(|_| true),
         }
@@ -99,9 +95,9 @@ pub async fn delete(host: &Client, namespace: &str, name: &str) -> Result<bool, 
     retry_conflicts(attempt).await.map_err(|error| DrainError::new("delete", api_path, error))
 }
 
-async fn find(host: &Host, api_path: ApiPath<'_>) -> Result<Option<Value>, ApiError> {
-    match host.read(api_path, TIMEOUT).await {
-        Ok(object) if object["metadata"].is_object() => Ok(Some(object)),
+async fn find(host: &Host, api_path: ApiPath<'_>) -> Result<Option<Object>, ApiError> {
+    match host.read::<Object>(api_path, TIMEOUT).await {
+        Ok(object) if object.metadata.name.is_some() => Ok(Some(object)),
         Ok(_) => Err(ApiError::Garbage { message: "an object without metadata".to_owned() }),
         Err(ApiError::NotFound) => Ok(None),
         Err(error) => Err(error),
@@ -121,18 +117,18 @@ pub(crate) async fn retry_conflicts<T, F: Future<Output = Result<T, ApiError>>>(
 }
 
 impl StoredDrain {
-    fn of(object: &Value) -> Self {
-        let generation = object["metadata"]["generation"].as_i64();
-        let status = wire::stored_schedule(&object["status"]);
-        let last_valid = LastValid::in_force(&object["status"], generation);
-        let spec = last_valid.as_ref().map_or(&object["spec"], |(version, _)| &version.spec);
+    fn of(object: &Object) -> Self {
+        let generation = object.metadata.generation;
+        let status = wire::stored_schedule(&object.status);
+        let last_valid = LastValid::in_force(&object.status, generation);
+        let spec = last_valid.as_ref().map_or(&object.spec, |(version, _)| &version.spec);
         Self {
-            name: object["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
+            name: object.name().to_owned(),
             spec: wire::stored_drain_spec(spec),
             is_refused: last_valid.is_some(),
             is_current: status.as_ref().is_some_and(|status| Some(status.observed_generation) == generation),
             status,
-            conditions: serde_json::from_value(object["status"]["conditions"].clone()).unwrap_or_default(),
+            conditions: view::<Conditions>(&object.status).conditions,
             synced_by: gitops_tool(object),
             generation,
         }
@@ -151,8 +147,8 @@ impl StoredDrain {
 }
 
 /// Returns the GitOps tool among the field managers of an object.
-fn gitops_tool(object: &Value) -> Option<&'static str> {
-    object["metadata"]["managedFields"].as_array()?.iter().find_map(|entry| match entry["manager"].as_str()? {
+fn gitops_tool(object: &Object) -> Option<&'static str> {
+    object.metadata.managed_fields.iter().flatten().find_map(|entry| match entry.manager.as_deref()? {
         "argocd-controller" => Some("Argo CD"),
         "kustomize-controller" | "helm-controller" => Some("Flux"),
         _ => None,

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use kube::Client;
-use mcdns_api::crd;
+use mcdns_api::{
+    crd,
+    resources::{CRDS, DEPLOYMENTS, DOMAINS, PODS, Resource, STATEFUL_SETS},
+};
 use mcdns_model::{
     check::{
         Help,
@@ -15,7 +18,11 @@ use mcdns_model::{
 };
 use serde_json::Value;
 
-use crate::replicas::{Replica, ReplicaError, get, is_being_deleted, is_ready, items, list_own};
+use crate::{
+    objects::{Conditions, Object, view},
+    pods::{Pod, StateDetails, Workload},
+    replicas::{Replica, ReplicaError, get, items, list_own},
+};
 
 const IMAGE_HELP: &str = "push the image to a registry that the nodes can read, and set the chart's values \
                           image.repository, image.tag and, for a private registry, image.pullSecrets";
@@ -26,20 +33,20 @@ pub async fn check_crds(client: &Client) -> Check {
     let mut check = Check::new("CRDs", "");
     let mut missing = Vec::new();
     let mut versions = SortedSet::new();
-    let all = crd::crds();
-    for name in all.iter().map(|crd| text(&crd["metadata"]["name"])) {
-        let path = format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}");
-        match get(client, "read the CRDs", &path).await {
+    for resource in crd::defined_resources() {
+        let name = format!("{}.{}", resource.plural, resource.group);
+        match get(client, "read the CRDs", &format!("{}/{name}", CRDS.path(None))).await {
             Ok(Value::Null) => missing.push(name),
-            // KubeFed's own CRDs have no version.
             Ok(found) => {
-                versions.extend(text(&found["metadata"]["annotations"][crd::VERSION_ANNOTATION]).parse::<u32>());
+                // KubeFed's own CRDs have no version.
+                let found: Object = view(&found);
+                versions.extend(found.annotation(crd::VERSION_ANNOTATION).and_then(|text| text.parse::<u32>().ok()));
             }
             Err(_) => return Check::skipped("CRDs", "not checked, because they cannot be read"),
         }
     }
     let help = apply_crds_help();
-    if missing.len() == all.len() {
+    if missing.len() == crd::defined_resources().len() {
         check.add(Verdict::Error, "none is installed", help!("choose the host cluster with --context, or {}", &help));
     } else if !missing.is_empty() {
         check.add(Verdict::Warning, format!("not installed: {}", missing.join(", ")), &help);
@@ -61,21 +68,16 @@ pub async fn check_pods(
     namespace: &str,
     unready_reason: impl AsyncFn(Replica) -> Option<String>,
 ) -> Result<Option<Check>, ReplicaError> {
-    let mut pods = list_own(client, namespace, "api/v1", "pods", is_server_or_agent).await?;
-    pods.retain(|pod| !is_being_deleted(pod));
-    let namespace = pods.first().map_or(namespace, |pod| text(&pod["metadata"]["namespace"]));
+    let mut pods = list_own(client, namespace, PODS, is_server_or_agent).await?;
+    pods.retain(|pod| !pod.is_being_deleted());
+    let namespace = pods.first().map_or(namespace, Pod::namespace);
     let mut workloads = Vec::new();
-    for plural in ["deployments", "statefulsets"] {
-        workloads.extend(list_own(client, namespace, "apis/apps/v1", plural, |_| true).await.unwrap_or_default());
+    for resource in [DEPLOYMENTS, STATEFUL_SETS] {
+        let found: Vec<Workload> = list_own(client, namespace, resource, |_| true).await.unwrap_or_default();
+        workloads.extend(found.into_iter().map(|workload| (resource, workload)));
     }
-    workloads.retain(|one| {
-        pods.is_empty() || pods.iter().any(|pod| pod["metadata"]["namespace"] == one["metadata"]["namespace"])
-    });
-    let is_running = |container: &Value| container["state"]["running"].is_object();
-    let starting =
-        pods.iter().filter(|pod| !is_ready(pod) && items(&pod["status"]["containerStatuses"]).all(is_running));
-    let replicas =
-        starting.filter(|pod| pod["status"]["phase"] == "Running").filter_map(|pod| Replica::of(client, pod));
+    workloads.retain(|(_, workload)| pods.is_empty() || pods.iter().any(|pod| pod.namespace() == workload.namespace()));
+    let replicas = pods.iter().filter(|pod| is_starting(pod)).filter_map(|pod| Replica::of(client, pod));
     let reasons =
         join_all(replicas.map(async |replica| Some((replica.name.clone(), unready_reason(replica).await?)))).await;
     let reasons = reasons.into_iter().flatten().collect_btree();
@@ -83,37 +85,39 @@ pub async fn check_pods(
 }
 
 /// Whether a Pod runs mcdns. False for the Pod of `helm test`, and for evicted Pods.
-fn is_server_or_agent(pod: &Value) -> bool {
-    pod["spec"]["restartPolicy"] != "Never" && !["Succeeded", "Failed"].contains(&text(&pod["status"]["phase"]))
+fn is_server_or_agent(pod: &Pod) -> bool {
+    pod.spec.restart_policy != "Never" && !matches!(pod.status.phase.as_str(), "Succeeded" | "Failed")
 }
 
-fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, String>) -> Check {
-    let desired = workloads.iter().filter_map(|one| one["spec"]["replicas"].as_u64()).reduce(u64::saturating_add);
-    let (desired, ready) =
-        (desired.unwrap_or(pods.len() as u64), pods.iter().filter(|pod| is_ready(pod)).count() as u64);
+/// Whether all containers of a Pod run, but it is not ready.
+fn is_starting(pod: &Pod) -> bool {
+    let all_run = pod.status.container_statuses.iter().all(|container| container.state.running.is_some());
+    pod.is_running() && all_run && !pod.is_ready()
+}
+
+fn compare(pods: &[Pod], workloads: &[(Resource, Workload)], reasons: &BTreeMap<String, String>) -> Check {
+    let replicas = workloads.iter().filter_map(|(_, workload)| workload.spec.replicas);
+    let desired = replicas.reduce(usize::saturating_add).unwrap_or(pods.len());
+    let ready = pods.iter().filter(|pod| pod.is_ready()).count();
     let mut images = SortedMap::<_, usize>::new();
     for pod in pods {
-        *images
-            .entry(text(&pod["spec"]["containers"][0]["image"]).rsplit('/').next().unwrap_or_default())
-            .or_default() += 1;
+        let image = pod.spec.containers.first().map_or("", |container| &container.image);
+        *images.entry(image.rsplit('/').next().unwrap_or_default()).or_default() += 1;
     }
     let versions: Vec<_> = images.iter().map(|(image, count)| format!(", {count} with {image}")).collect();
     let mut check = Check::new("Pods", format!("{ready} of {desired} ready{}", versions.concat()));
-    let describe = |object: &Value| {
-        let [namespace, name] = ["namespace", "name"].map(|field| text(&object["metadata"][field]));
-        let kind = text(&object["resource"]);
-        help!("run {}", command!("kubectl -n {} describe {} {}", namespace, kind, name))
-    };
-    for pod in pods.iter().filter(|pod| !is_ready(pod)) {
-        let name = text(&pod["metadata"]["name"]);
-        let (verdict, why) = why_unready(pod, reasons.get(name).map(String::as_str));
-        let help = if unpulled_image(pod).is_some() { IMAGE_HELP.into() } else { describe(pod) };
-        check.add(verdict, format!("Pod {name} {why}"), help);
+    for pod in pods.iter().filter(|pod| !pod.is_ready()) {
+        let (verdict, why) = why_unready(pod, reasons.get(pod.name()).map(String::as_str));
+        let help = if unpulled_image(pod).is_some() { IMAGE_HELP.into() } else { describe_help(PODS, pod) };
+        check.add(verdict, format!("Pod {} {why}", pod.name()), help);
     }
-    let help = workloads.iter().chain(pods).next().map(describe).unwrap_or_default();
+    let help = match workloads.first() {
+        Some((resource, workload)) => describe_help(*resource, workload),
+        None => pods.first().map(|pod| describe_help(PODS, pod)).unwrap_or_default(),
+    };
     if ready == 0 {
         check.add(Verdict::Error, "no Pod is ready", help);
-    } else if (pods.len() as u64) < desired {
+    } else if pods.len() < desired {
         check.add(Verdict::Warning, "some Pods have not been created", help);
     } else if images.len() > 1 {
         check.add(Verdict::Warning, "the Pods run different versions", help);
@@ -121,66 +125,69 @@ fn compare(pods: &[Value], workloads: &[Value], reasons: &BTreeMap<String, Strin
     check
 }
 
+fn describe_help<Spec, Status>(resource: Resource, object: &Object<Spec, Status>) -> Help {
+    help!("run {}", command!("kubectl -n {} describe {} {}", object.namespace(), resource.plural, object.name()))
+}
+
 /// Explains why a Pod is not ready. A Pod that is starting is a warning until [`START_TIME`] has passed, then an error.
-fn why_unready(pod: &Value, own_reason: Option<&str>) -> (Verdict, String) {
+fn why_unready(pod: &Pod, own_reason: Option<&str>) -> (Verdict, String) {
     if let Some(image) = unpulled_image(pod) {
         return (Verdict::Error, format!("cannot start, because its image {image} cannot be pulled"));
     }
-    for container in containers(pod).filter(|one| one["ready"] != true) {
-        let mut ends = ["state", "lastState"].into_iter().map(|key| &container[key]["terminated"]);
-        if let Some(end) = ends.find(|end| end["exitCode"].as_i64().is_some_and(|code| code != 0)) {
+    for container in pod.container_statuses().filter(|container| !container.ready) {
+        let mut ends = container.state.terminated.iter().chain(&container.last_state.terminated);
+        if let Some(end) = ends.find(|end| end.exit_code != 0) {
             return (Verdict::Error, format!("has crashed: {}", crash_cause(end)));
         }
-        let reason = text(&container["state"]["waiting"]["reason"]);
+        let reason = container.waiting_reason();
         if !["", "ContainerCreating", "PodInitializing"].contains(&reason) {
             return (Verdict::Error, format!("cannot start: {reason}"));
         }
     }
-    let unmet = || items(&pod["status"]["conditions"]).filter(|one| one["status"] != "True");
-    let why = match own_reason.or_else(|| unmet().find_map(|one| one["message"].as_str())) {
-        Some(reason) if unmet().any(|one| one["reason"] == "Unschedulable") => format!("is not scheduled: {reason}"),
+    let unmet = || pod.status.conditions.iter().filter(|condition| condition.status != "True");
+    let message = unmet().map(|condition| condition.message.as_str()).find(|message| !message.is_empty());
+    let why = match own_reason.or(message) {
+        Some(reason) if unmet().any(|condition| condition.reason == "Unschedulable") => {
+            format!("is not scheduled: {reason}")
+        }
         Some(reason) => format!("is not ready: {reason}"),
         None => "is not ready".to_owned(),
     };
-    let created = text(&pod["metadata"]["creationTimestamp"]).parse();
-    let is_overdue = created.is_ok_and(|time| jiff::Timestamp::now().duration_since(time) > START_TIME);
+    let created = pod.metadata.creation_timestamp.as_ref();
+    let is_overdue = created.is_some_and(|time| jiff::Timestamp::now().duration_since(time.0) > START_TIME);
     (if is_overdue { Verdict::Error } else { Verdict::Warning }, why)
 }
 
-fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|key| items(&pod["status"][key]))
-}
-
-fn unpulled_image(pod: &Value) -> Option<&str> {
+fn unpulled_image(pod: &Pod) -> Option<&str> {
     let reasons = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"];
-    let container = containers(pod).find(|one| reasons.contains(&text(&one["state"]["waiting"]["reason"])))?;
-    Some(text(&container["image"]))
+    let container = pod.container_statuses().find(|container| reasons.contains(&container.waiting_reason()))?;
+    Some(&container.image)
 }
 
 /// Finds the last error in the message of a terminated container, which is the end of its log in text or JSON.
-fn crash_cause(end: &Value) -> String {
+fn crash_cause(end: &StateDetails) -> String {
     // An exit code above 128 means a signal, such as an OOM kill. The log does not explain that, so it is ignored.
-    let is_killed = end["exitCode"].as_i64() > Some(128);
-    let mut lines = text(&end["message"]).lines().rev().filter(|line| !is_killed && !line.is_empty());
+    let is_killed = end.exit_code > 128;
+    let mut lines = end.message.lines().rev().filter(|line| !is_killed && !line.is_empty());
     let error = |line: &str| match serde_json::from_str::<Value>(line) {
-        Ok(entry) => text(&entry["fields"]["error"]).lines().next().map(str::to_owned),
+        Ok(entry) => entry.pointer("/fields/error")?.as_str()?.lines().next().map(str::to_owned),
         Err(_) => line.strip_prefix("error: ").or(line.contains("error[").then_some(line)).map(str::to_owned),
     };
     let logged = lines.clone().find_map(error).or_else(|| lines.next().map(str::to_owned));
-    logged.unwrap_or_else(|| format!("{} (exit code {})", text(&end["reason"]), end["exitCode"]))
+    logged.unwrap_or_else(|| format!("{} (exit code {})", end.reason, end.exit_code))
 }
 
 /// Reads the leader's overall health from a Domain condition, for a user who cannot reach the leader's Pod. `kind` is
 /// the type of the condition.
 pub async fn check_leader(client: &Client, namespace: &str, kind: &str) -> Option<Check> {
-    let path = format!("/apis/{}/namespaces/{namespace}/domains", mcdns_api::dns::API_VERSION);
-    let domains = get(client, "list the Domains", &path).await.ok()?;
-    let mut conditions = items(&domains["items"]).flat_map(|domain| items(&domain["status"]["conditions"]));
-    let condition = conditions.find(|one| one["type"] == kind)?;
-    let verdict = [Verdict::Ok, Verdict::Warning].into_iter().find(|one| condition["reason"] == one.reason());
+    let list = get(client, "list the Domains", &DOMAINS.path(Some(namespace))).await.ok()?;
+    let domains: Vec<Object<Value, Conditions>> = items(&list);
+    let mut conditions = domains.iter().flat_map(|domain| &domain.status.conditions);
+    let condition = conditions.find(|condition| condition.kind == kind)?;
+    let verdict = [Verdict::Ok, Verdict::Warning].into_iter().find(|verdict| condition.reason == verdict.reason());
     let mut check = Check::new("leader", "as last written to the Domain");
     let help = help!("run {}", command!("kubectl -n {} describe domains.multiclusterdns.kubefed.io", namespace));
-    check.add(verdict.unwrap_or(Verdict::Error), text(&condition["message"]), help);
+    check.add(verdict.unwrap_or(Verdict::Error), &condition.message, help);
     Some(check)
 }
 
@@ -192,10 +199,6 @@ pub(crate) fn apply_crds_help() -> Help {
     )
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -204,14 +207,14 @@ mod tests {
 
     #[test]
     fn a_failing_rollout_is_an_error_although_the_old_pods_are_ready() {
-        let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
-        let workloads = [json!({"spec": {"replicas": 1}})];
+        let ready: Pod = view(&json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}}));
+        let workloads = [(DEPLOYMENTS, view(&json!({"spec": {"replicas": 1}})))];
         for (container, expected) in [
             (json!({"state": {"waiting": {"reason": "ContainerCreating"}}}), Verdict::Warning),
             (json!({"state": {"waiting": {"reason": "ImagePullBackOff"}}}), Verdict::Error),
             (json!({"state": {"running": {}}, "lastState": {"terminated": {"exitCode": 2}}}), Verdict::Error),
         ] {
-            let new = json!({"status": {"containerStatuses": [container]}});
+            let new = view(&json!({"status": {"containerStatuses": [container]}}));
             assert_eq!(compare(&[ready.clone(), new], &workloads, &BTreeMap::new()).verdict, expected);
         }
         assert_eq!(
@@ -223,7 +226,7 @@ mod tests {
     #[test]
     fn an_image_that_cannot_be_pulled_is_named_with_its_chart_value() {
         let container = json!({"image": "mcdns:1", "state": {"waiting": {"reason": "ImagePullBackOff"}}});
-        let check = compare(&[json!({"status": {"containerStatuses": [container]}})], &[], &BTreeMap::new());
+        let check = compare(&[view(&json!({"status": {"containerStatuses": [container]}}))], &[], &BTreeMap::new());
         let problem = &check.problems[0];
         assert!(problem.message.contains("mcdns:1") && problem.help.contains("image.repository"), "{problem:?}");
     }
@@ -237,13 +240,14 @@ mod tests {
             (1, "starting\nexec format error\n", "exec format error"),
             (137, "error[no-targets]: earlier\n", "OOMKilled (exit code 137)"),
         ] {
-            assert_eq!(crash_cause(&json!({"exitCode": code, "reason": "OOMKilled", "message": log})), expected);
+            assert_eq!(crash_cause(&view(&json!({"exitCode": code, "reason": "OOMKilled", "message": log}))), expected);
         }
     }
 
     #[test]
     fn an_unready_pod_has_its_own_reason_or_else_that_of_the_kubelet() {
-        let pod = json!({"status": {"conditions": [{"type": "Ready", "status": "False", "message": "a sidecar"}]}});
+        let condition = json!({"type": "Ready", "status": "False", "message": "a sidecar"});
+        let pod = view(&json!({"status": {"conditions": [condition]}}));
         assert_eq!(why_unready(&pod, Some("no zones")).1, "is not ready: no zones");
         assert_eq!(why_unready(&pod, None).1, "is not ready: a sidecar");
     }

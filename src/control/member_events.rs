@@ -5,7 +5,8 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use futures::future::{BoxFuture, join_all};
-use kube::Client;
+use kube::{Client, core::DynamicObject};
+use mcdns_api::resources::{CLUSTERS, EVENTS};
 use mcdns_model::{
     ClusterName, Scope, WorkloadRef,
     check::{Severity, causes},
@@ -18,8 +19,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     events::event_note,
-    host::{ApiPath, CLUSTERS, EVENTS, Host},
+    host::{ApiPath, Host},
     notice::{event_reason, needs_event},
+    objects::Object,
     time::now_micros,
     tokens::Members,
 };
@@ -123,10 +125,12 @@ impl MemberEvents {
 
     async fn write(&self, client: &Client, (workload, reason): &Subject, note: &str) -> Result<(), String> {
         let Some(object) = (self.get_object)(client.clone(), workload.clone()).await? else { return Ok(()) };
+        let DynamicObject { types, metadata, .. } =
+            serde_json::from_value(object).map_err(|error| error.to_string())?;
         let (namespace, name) = (&*workload.name.namespace, &*workload.name.name);
         let event = json!({
-            "apiVersion": "events.k8s.io/v1",
-            "kind": "Event",
+            "apiVersion": EVENTS.api_version,
+            "kind": EVENTS.kind,
             "metadata": {"namespace": namespace, "generateName": "mcdns-"},
             "eventTime": now_micros(),
             "reportingController": "mcdns",
@@ -136,8 +140,8 @@ impl MemberEvents {
             "reason": reason,
             "note": event_note(note),
             "regarding": {
-                "apiVersion": object["apiVersion"], "kind": workload.kind.as_str(),
-                "namespace": namespace, "name": name, "uid": object["metadata"]["uid"],
+                "apiVersion": types.map(|types| types.api_version), "kind": workload.kind.as_str(),
+                "namespace": namespace, "name": name, "uid": metadata.uid,
             },
         });
         let created =
@@ -148,8 +152,8 @@ impl MemberEvents {
 
 /// Whether a member has `EVENTS_ANNOTATION`.
 pub async fn allows_events(host: &Client, namespace: &str, cluster: &str) -> Result<bool, String> {
-    match Host::new(host.clone()).read(ApiPath::object(CLUSTERS, namespace, cluster), TIME_LIMIT).await {
-        Ok(object) => Ok(object["metadata"]["annotations"][EVENTS_ANNOTATION] == "true"),
+    match Host::new(host.clone()).read::<Object>(ApiPath::object(CLUSTERS, namespace, cluster), TIME_LIMIT).await {
+        Ok(object) => Ok(object.annotation(EVENTS_ANNOTATION) == Some("true")),
         Err(crate::ApiError::NotFound) => Ok(false),
         Err(error) => Err(causes(&error)),
     }

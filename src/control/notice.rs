@@ -13,13 +13,14 @@
 //! verdict, and `findings.accept` does not apply to it. If it blocks a whole kind of object, the list also has a
 //! `source-stale` warning.
 
+use mcdns_api::resources;
 use mcdns_model::{
     EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,
     check::{EventRule, Finding, FindingCode, Severity},
 };
 use mcdns_runtime::{Problem, SourceId};
 
-use crate::{Notice, Regarding, host};
+use crate::{Notice, Regarding};
 
 /// What the Events of listed problems depend on, apart from the problem.
 pub(crate) struct EventContext<'a> {
@@ -134,17 +135,17 @@ pub(crate) fn event_reason(diagnostic: &Finding) -> String {
 
 fn regarding(key: &ObjectKey) -> Option<Regarding> {
     let resource = match key.kind {
-        ResourceKind::TrafficPolicy => host::POLICIES,
-        ResourceKind::Drain => host::DRAINS,
-        ResourceKind::Domain => host::DOMAINS,
-        ResourceKind::Cluster => host::CLUSTERS,
-        ResourceKind::ServiceRecord => host::SERVICE_RECORDS,
-        ResourceKind::IngressRecord => host::INGRESS_RECORDS,
-        ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => host::ENDPOINTS,
-        ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => host::EXTERNAL_DNS_ENDPOINTS,
-        ResourceKind::ServiceStatus => host::FEDERATED_STATUSES,
-        ResourceKind::ServicePlacement => host::FEDERATED_SERVICES,
-        ResourceKind::IngressPlacement => host::FEDERATED_INGRESSES,
+        ResourceKind::TrafficPolicy => resources::POLICIES,
+        ResourceKind::Drain => resources::DRAINS,
+        ResourceKind::Domain => resources::DOMAINS,
+        ResourceKind::Cluster => resources::CLUSTERS,
+        ResourceKind::ServiceRecord => resources::SERVICE_RECORDS,
+        ResourceKind::IngressRecord => resources::INGRESS_RECORDS,
+        ResourceKind::DnsEndpoint(EndpointFamily::KubeFed) => resources::ENDPOINTS,
+        ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns) => resources::EXTERNAL_DNS_ENDPOINTS,
+        ResourceKind::ServiceStatus => resources::FEDERATED_STATUSES,
+        ResourceKind::ServicePlacement => resources::FEDERATED_SERVICES,
+        ResourceKind::IngressPlacement => resources::FEDERATED_INGRESSES,
         _ => return None,
     };
     (key.scope == Scope::Host && !key.namespace.is_empty()).then(|| Regarding {

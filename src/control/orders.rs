@@ -7,6 +7,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kube::Client;
+use mcdns_api::{
+    resources::{CLUSTERS, DRAINS, Resource, SITES},
+    site::{Role, SiteSpec},
+};
 use mcdns_engine::CORDON_ANNOTATION;
 use mcdns_model::{
     check::{HasHelp, OneLine, causes},
@@ -16,17 +20,17 @@ use mcdns_model::{
 use mcdns_runtime::{Commit, RuntimeHandle, SourceId, State, Subscriber};
 use mcdns_sites::operations::Task;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{sync::watch, task::JoinSet, time::sleep};
 
 use crate::{
     ApiError,
     cordon::NO_REASON,
-    host::{ApiPath, CLUSTERS, DRAINS, Host, Resource},
+    host::{ApiPath, Host},
     named::Problem,
+    objects::{List, Object},
 };
 
-const SITES: Resource = Resource { plural: mcdns_api::site::PLURAL, ..DRAINS };
 /// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause before tasks that are still due are repeated.
@@ -78,19 +82,19 @@ impl OrderStore {
     /// Determines the host's role from its Sites. The Sites of other servers have a `secretRef`, so a server's Site
     /// without one is the host's own. If only agents lack one, the host is an agent.
     pub async fn linkage(&self) -> Result<Linkage, OrderError> {
-        let list = match self.host.read(ApiPath::object(SITES, &self.namespace, ""), TIMEOUT).await {
-            Ok(list) => list,
-            Err(ApiError::NotFound | ApiError::KindMissing { .. }) => Value::Null,
+        let list = self.host.read::<List<Object<SiteSpec>>>(ApiPath::object(SITES, &self.namespace, ""), TIMEOUT).await;
+        let sites = match list {
+            Ok(list) => list.items,
+            Err(ApiError::NotFound | ApiError::KindMissing { .. }) => Vec::new(),
             // A 403 that does not come from RBAC, such as a proxy's, is classified as `Invalid`.
             Err(ApiError::Forbidden { .. } | ApiError::Invalid { .. }) => return Ok(Linkage::Unknown),
             Err(error) => return Err(OrderError { action: "list the Sites".to_owned(), error }),
         };
-        let is_agent = |site: &&Value| site["spec"]["role"] == "agent";
-        let sites = list["items"].as_array().into_iter().flatten();
-        Ok(match sites.filter(|site| site["spec"]["secretRef"].is_null()).min_by_key(is_agent) {
+        let own = sites.iter().filter(|site| site.spec.secret_ref.is_none());
+        Ok(match own.min_by_key(|site| site.spec.role == Role::Agent) {
             None => Linkage::Unlinked,
-            Some(site) if is_agent(&site) => Linkage::Agent,
-            Some(site) => Linkage::Server(site["metadata"]["name"].as_str().unwrap_or_default().to_owned()),
+            Some(site) if site.spec.role == Role::Agent => Linkage::Agent,
+            Some(site) => Linkage::Server(site.name().to_owned()),
         })
     }
 
@@ -107,10 +111,9 @@ impl OrderStore {
     pub async fn delete_drain(&self, name: &str, uid: &str) -> Result<(), OrderError> {
         let api_path = ApiPath::object(DRAINS, &self.namespace, name);
         let attempt = || async move {
-            let object = self.host.read(api_path, TIMEOUT).await?;
-            if object["metadata"]["uid"] == uid {
-                let version = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
-                self.host.delete(api_path, uid, version, TIMEOUT).await?;
+            let object: Object = self.host.read(api_path, TIMEOUT).await?;
+            if object.uid() == uid {
+                self.host.delete(api_path, uid, object.resource_version(), TIMEOUT).await?;
             }
             Ok(())
         };

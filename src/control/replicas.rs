@@ -3,17 +3,24 @@
 use std::{pin::pin, time::Duration};
 
 use futures::future::{Either, select};
-use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core::v1::Pod};
+use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core};
 use kube::{Api, Client, api::PostParams, client::UpgradeConnectionError};
+use mcdns_api::resources::{LEASES, PODS, Resource};
 use mcdns_model::{
     check::{HasHelp, Help, OneLine},
     collections::StableSort as _,
     help,
 };
+use serde::{Deserialize as _, de::DeserializeOwned};
 use serde_json::Value;
 use tokio::{io::DuplexStream, time::timeout};
 
-use crate::join::Failure;
+use crate::{
+    join::Failure,
+    lease::Lease,
+    objects::{List, view},
+    pods::Pod,
+};
 
 /// Selects the Pods of the chart, whatever the release is called.
 const SELECTOR: &str = "app.kubernetes.io/part-of=mcdns";
@@ -80,41 +87,35 @@ impl HasHelp for ReplicaError {
 /// Lists the replicas in the system namespace, or else in any: the holder of `lease` first, then those that are ready.
 /// Pods that are being deleted come last, because after a rollout they still have the old settings.
 pub async fn find(client: &Client, namespace: &str, lease: &str) -> Result<Vec<Replica>, ReplicaError> {
-    let is_replica = |pod: &Value| pod["status"]["phase"] == "Running" && admin_port(pod).is_some();
-    let mut pods = list_own(client, namespace, "api/v1", "pods", is_replica).await?;
+    let is_replica = |pod: &Pod| pod.is_running() && admin_port(pod).is_some();
+    let mut pods = list_own(client, namespace, PODS, is_replica).await?;
     if pods.is_empty() {
         return Err(ReplicaError::NotFound);
     }
     // The Lease only decides the order, so ignore a failure to read it.
-    let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{lease}");
-    let lease = get(client, "read the Lease", &path).await.unwrap_or_default();
-    let leader = lease["spec"]["holderIdentity"].as_str().and_then(|holder| Some(holder.rsplit_once('_')?.0));
-    pods.stable_sort_by_key(|pod| (is_being_deleted(pod), pod["metadata"]["name"].as_str() != leader, !is_ready(pod)));
+    let path = format!("{}/{lease}", LEASES.path(Some(namespace)));
+    let lease: Lease = view(&get(client, "read the Lease", &path).await.unwrap_or_default());
+    let leader = lease.spec.holder_identity.rsplit_once('_').map(|(pod, _)| pod);
+    pods.stable_sort_by_key(|pod| (pod.is_being_deleted(), Some(pod.name()) != leader, !pod.is_ready()));
     Ok(pods.iter().filter_map(|pod| Replica::of(client, pod)).collect())
 }
 
 /// Lists the objects of mcdns in the first scope that has any: `namespace`, all namespaces, or the context's namespace.
-/// Adds the plural to each object as the field `resource`.
-pub(crate) async fn list_own(
+pub(crate) async fn list_own<T: DeserializeOwned>(
     client: &Client,
     namespace: &str,
-    api: &str,
-    plural: &str,
-    is_wanted: fn(&Value) -> bool,
-) -> Result<Vec<Value>, ReplicaError> {
-    let (mut forbidden, mut is_listed) = (None, false);
+    resource: Resource,
+    is_wanted: fn(&T) -> bool,
+) -> Result<Vec<T>, ReplicaError> {
+    let mut forbidden = None;
+    let mut is_listed = false;
     for namespace in [Some(namespace), None, Some(client.default_namespace())] {
-        let scope = namespace.map(|name| format!("namespaces/{name}/")).unwrap_or_default();
         let description =
             namespace.map_or_else(|| "other namespaces".to_owned(), |name| format!("namespace {}", OneLine(name)));
-        let path = format!("/{api}/{scope}{plural}?labelSelector={}", SELECTOR.replace('=', "%3D"));
-        match get(client, &format!("list the {plural} of mcdns in {description}"), &path).await {
+        let path = format!("{}?labelSelector={}", resource.path(namespace), SELECTOR.replace('=', "%3D"));
+        match get(client, &format!("list the {} of mcdns in {description}", resource.plural), &path).await {
             Ok(list) => {
-                let mut found: Vec<_> =
-                    items(&list["items"]).filter(|one| one.is_object() && is_wanted(one)).cloned().collect();
-                for object in &mut found {
-                    object["resource"] = plural.into();
-                }
+                let found: Vec<T> = items(&list).into_iter().filter(is_wanted).collect();
                 if !found.is_empty() || namespace.is_none() {
                     return Ok(found);
                 }
@@ -138,19 +139,12 @@ pub(crate) async fn get(client: &Client, action: &str, path: &str) -> Result<Val
     request(action.to_owned(), read).await
 }
 
-pub(crate) fn is_being_deleted(pod: &Value) -> bool {
-    !pod["metadata"]["deletionTimestamp"].is_null()
-}
-
-pub(crate) fn is_ready(pod: &Value) -> bool {
-    items(&pod["status"]["conditions"]).any(|one| one["type"] == "Ready" && one["status"] == "True")
-}
-
 impl Replica {
     /// Returns `None` for a Pod without an admin port.
-    pub(crate) fn of(client: &Client, pod: &Value) -> Option<Self> {
-        let [namespace, name] = ["namespace", "name"].map(|field| pod["metadata"][field].as_str().map(str::to_owned));
-        Some(Self { client: client.clone(), namespace: namespace?, name: name?, port: admin_port(pod)? })
+    pub(crate) fn of(client: &Client, pod: &Pod) -> Option<Self> {
+        let namespace = pod.metadata.namespace.clone()?;
+        let name = pod.metadata.name.clone()?;
+        Some(Self { client: client.clone(), namespace, name, port: admin_port(pod)? })
     }
 
     /// Returns the client and the path at which the API server proxies the admin port; `None` if that is forbidden.
@@ -181,7 +175,7 @@ impl Replica {
     /// Opens a connection to the admin port by port forwarding. The replica sees a loopback client.
     pub async fn connect(&self) -> Result<DuplexStream, ReplicaError> {
         let action = format!("forward a port of Pod {}", OneLine(&self.name));
-        let pods = Api::<Pod>::namespaced(self.client.clone(), &self.namespace);
+        let pods = Api::<core::v1::Pod>::namespaced(self.client.clone(), &self.namespace);
         let mut forwarder = request(action.clone(), pods.portforward(&self.name, &[self.port])).await?;
         let channels = forwarder.take_stream(self.port).zip(forwarder.take_error(self.port));
         let (mut forwarded, error) =
@@ -202,13 +196,15 @@ impl Replica {
     }
 }
 
-fn admin_port(pod: &Value) -> Option<u16> {
-    let mut ports = items(&pod["spec"]["containers"]).flat_map(|container| items(&container["ports"]));
-    ports.find(|port| port["name"] == PORT)?["containerPort"].as_u64()?.try_into().ok()
+fn admin_port(pod: &Pod) -> Option<u16> {
+    let mut ports = pod.spec.containers.iter().flat_map(|container| &container.ports);
+    ports.find(|port| port.name == PORT).map(|port| port.container_port)
 }
 
-pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
+/// Returns the items of a list that was read with [`get`], without those that are malformed.
+pub(crate) fn items<T: DeserializeOwned>(list: &Value) -> Vec<T> {
+    let items = List::<Value>::deserialize(list).map(|list| list.items).unwrap_or_default();
+    items.iter().filter_map(|item| T::deserialize(item).ok()).collect()
 }
 
 async fn request<T>(action: String, request: impl Future<Output = kube::Result<T>>) -> Result<T, ReplicaError> {

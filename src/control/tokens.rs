@@ -27,18 +27,22 @@ use std::{
 
 use futures::{StreamExt, stream};
 use kube::Client;
-use mcdns_api::MemberToken;
+use mcdns_api::{
+    MemberToken,
+    resources::{CLUSTERS, SECRETS, SERVICE_ACCOUNTS},
+};
 use mcdns_backoff::Backoff;
 use mcdns_model::{
     ClusterName, Timestamp,
     check::{Finding, Reason, causes},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
     Leadership, Notice, Recorder, Regarding,
-    host::{ApiError, ApiPath, CLUSTERS, Host, SECRETS, SERVICE_ACCOUNTS},
+    host::{ApiError, ApiPath, Host},
+    objects::{Object, view},
     time,
 };
 
@@ -136,7 +140,7 @@ pub async fn renew(
     let host = Host::new(host.clone());
     let api_path = ApiPath::object(SECRETS, &secret.namespace, &secret.name);
     let failed = |source| TokenError::Host { name: secret.name.clone(), source };
-    let object = host.read(api_path, TIMEOUT).await.map_err(failed)?;
+    let object: Value = host.read(api_path, TIMEOUT).await.map_err(failed)?;
     let token = MemberToken::of_secret(&object)
         .map_err(|annotation| TokenError::Annotation { name: secret.name.clone(), annotation })?;
     let Some(token) = token else { return Ok(Renewal::NotOurs) };
@@ -148,7 +152,7 @@ pub async fn renew(
     let response = Host::new(member.clone()).create(account, &token.request(), TIMEOUT).await;
     let response = response.map_err(|source| TokenError::Member { expires: token.expires, source })?;
     let next = token.next(&response).map_err(TokenError::Unusable)?;
-    let mut patch = json!({"metadata": {"resourceVersion": object["metadata"]["resourceVersion"]}});
+    let mut patch = json!({"metadata": {"resourceVersion": view::<Object>(&object).metadata.resource_version}});
     next.put_into(&mut patch);
     host.merge(api_path, &patch, TIMEOUT).await.map_err(failed)?;
     Ok(Renewal::Renewed(timestamp(next.expires)))
@@ -253,8 +257,8 @@ fn report(recorder: &Recorder, cluster: &ClusterName, secret: &SecretRef, outcom
     };
     tracing::warn!(cluster = &**cluster, error, "the token of a cluster was not renewed");
     let regarding = Regarding {
-        api_version: format!("{}/{}", CLUSTERS.group, CLUSTERS.version),
-        kind: "KubeFedCluster".to_owned(),
+        api_version: CLUSTERS.api_version.to_owned(),
+        kind: CLUSTERS.kind.to_owned(),
         namespace: secret.namespace.clone(),
         name: cluster.to_string(),
         uid: None,

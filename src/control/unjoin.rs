@@ -16,6 +16,14 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams},
 };
+use mcdns_api::{
+    ClusterDns,
+    resources::{
+        CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, INGRESS_RECORDS, NAMESPACES, ROLE_BINDINGS, ROLES, SECRETS,
+        SERVICE_ACCOUNTS, SERVICE_RECORDS,
+    },
+};
+use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
@@ -24,10 +32,12 @@ use crate::{
     join::{
         Clients, ControlError, Failure, MemberName, Place,
         objects::{
-            self, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join, is_of_another_host, namespaced, role_name,
+            self, JOINED_SERVER_ANNOTATION, account_of, cluster_wide, is_created_by_join, is_of_another_host,
+            namespaced, role_name,
         },
         service_account_name,
     },
+    objects::{Connection, Object, view},
 };
 
 /// Pause between checks of the statuses.
@@ -135,7 +145,7 @@ pub async fn unjoin(
     }
     if let Some((secret, true)) = &created.secret {
         progress(format!("deleting Secret {}/{secret} in the host", request.namespace));
-        let secrets = namespaced(host, "v1", "Secret", &request.namespace);
+        let secrets = namespaced(host, SECRETS, &request.namespace);
         delete(&secrets, Place::Host, "Secret", secret).await?;
     }
     progress(format!("deleting KubeFedCluster {}/{name} in the host", request.namespace));
@@ -180,12 +190,11 @@ impl JoinObjects {
     /// True if the member has the `ServiceAccount` or its `ClusterRole`.
     async fn exist_in(&self, member: &Client) -> Result<bool, ControlError> {
         let api_error = || ControlError::api("read the objects that join created", Place::Member);
-        let accounts = namespaced(member, "v1", "ServiceAccount", &self.account_namespace);
+        let accounts = namespaced(member, SERVICE_ACCOUNTS, &self.account_namespace);
         if accounts.get_opt(&self.account).await.map_err(api_error())?.is_some() {
             return Ok(true);
         }
-        let roles = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRole");
-        let roles = Api::<DynamicObject>::all_with(member.clone(), &roles);
+        let roles = cluster_wide(member, CLUSTER_ROLES);
         Ok(roles.get_opt(&self.role).await.map_err(api_error())?.is_some())
     }
 
@@ -200,7 +209,7 @@ impl JoinObjects {
 /// The server that the cluster joined from, if the client points to a different server.
 fn other_server(cluster: &DynamicObject, request: &UnjoinRequest) -> Option<String> {
     let (server, joined) = (request.server.as_ref()?, cluster.annotations().get(JOINED_SERVER_ANNOTATION)?);
-    let is_same = joined == server || cluster.data["spec"]["apiEndpoint"] == **server;
+    let is_same = joined == server || Connection::of(cluster).api_endpoint == *server;
     (!is_same).then(|| joined.clone())
 }
 
@@ -210,10 +219,10 @@ async fn find_join_objects(
     request: &UnjoinRequest,
     cluster: Option<&DynamicObject>,
 ) -> Result<JoinObjects, ControlError> {
-    let named = cluster.and_then(|cluster| cluster.data["spec"]["secretRef"]["name"].as_str()).map(str::to_owned);
+    let named = cluster.map(|cluster| Connection::of(cluster).secret_ref.name).filter(|name| !name.is_empty());
     // Without the KubeFedCluster, its Secret may still exist from an interrupted attempt.
     let secret = named.unwrap_or_else(|| format!("{}-mcdns", request.member));
-    let secrets = namespaced(host, "v1", "Secret", &request.namespace);
+    let secrets = namespaced(host, SECRETS, &request.namespace);
     let found = secrets.get_opt(&secret).await;
     let found = found.map_err(ControlError::api(format!("read Secret {secret}"), Place::Host))?;
     let (account_namespace, account) = match found.as_ref().and_then(account_of) {
@@ -255,9 +264,9 @@ async fn drain(host: &Client, request: &UnjoinRequest, progress: &mut dyn FnMut(
 /// Records whose status has targets in the cluster.
 async fn records_with_targets(host: &Client, cluster: &str) -> Result<Vec<String>, ControlError> {
     let mut pending = Vec::new();
-    for kind in ["ServiceDNSRecord", "IngressDNSRecord"] {
-        let resource = objects::resource("multiclusterdns.kubefed.io/v1alpha1", kind);
-        let records: Api<DynamicObject> = Api::all_with(host.clone(), &resource);
+    for resource in [SERVICE_RECORDS, INGRESS_RECORDS] {
+        let kind = resource.kind;
+        let records = cluster_wide(host, resource);
         let mut page = ListParams::default().limit(PAGE);
         loop {
             let list = match records.list(&page).await {
@@ -278,11 +287,16 @@ async fn records_with_targets(host: &Client, cluster: &str) -> Result<Vec<String
     Ok(pending)
 }
 
+/// The targets in the status of a record of either kind.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RecordStatus {
+    dns: Vec<ClusterDns>,
+}
+
 fn has_targets(record: &Value, cluster: &str) -> bool {
-    let entries = record["status"]["dns"].as_array().into_iter().flatten();
-    entries
-        .filter(|entry| entry["cluster"] == cluster)
-        .any(|entry| entry["loadBalancer"]["ingress"].as_array().is_some_and(|items| !items.is_empty()))
+    let status = view::<Object<Value, RecordStatus>>(record).status;
+    status.dns.iter().any(|entry| entry.cluster == cluster && !entry.load_balancer.ingress.is_empty())
 }
 
 /// Deletes the objects that join created in the member. Returns those that remain, with reasons.
@@ -294,17 +308,16 @@ async fn clean_member(
     progress: &mut dyn FnMut(String),
 ) -> Result<Vec<String>, ControlError> {
     let own = objects::identity(host, Place::Host).await?;
-    let rbac = "rbac.authorization.k8s.io/v1";
-    let cluster_scoped = |kind| Api::<DynamicObject>::all_with(member.clone(), &objects::resource(rbac, kind));
-    let in_namespace = |kind| namespaced(member, rbac, kind, &created.account_namespace);
-    let accounts = namespaced(member, "v1", "ServiceAccount", &created.account_namespace);
+    let cluster_scoped = |resource| cluster_wide(member, resource);
+    let in_namespace = |resource| namespaced(member, resource, &created.account_namespace);
+    let accounts = namespaced(member, SERVICE_ACCOUNTS, &created.account_namespace);
     let mut left = Vec::new();
     // Delete the bindings first, so that the permissions are revoked even if a later step fails.
     for (kind, objects, name) in [
-        ("ClusterRoleBinding", cluster_scoped("ClusterRoleBinding"), &created.role),
-        ("RoleBinding", in_namespace("RoleBinding"), &created.role),
-        ("ClusterRole", cluster_scoped("ClusterRole"), &created.role),
-        ("Role", in_namespace("Role"), &created.role),
+        ("ClusterRoleBinding", cluster_scoped(CLUSTER_ROLE_BINDINGS), &created.role),
+        ("RoleBinding", in_namespace(ROLE_BINDINGS), &created.role),
+        ("ClusterRole", cluster_scoped(CLUSTER_ROLES), &created.role),
+        ("Role", in_namespace(ROLES), &created.role),
         ("ServiceAccount", accounts, &created.account),
     ] {
         let found = objects.get_opt(name).await;
@@ -333,8 +346,7 @@ async fn clean_namespace(
     name: &str,
     progress: &mut dyn FnMut(String),
 ) -> Result<Option<String>, ControlError> {
-    let namespaces =
-        |client: &Client| Api::<DynamicObject>::all_with(client.clone(), &objects::resource("v1", "Namespace"));
+    let namespaces = |client: &Client| cluster_wide(client, NAMESPACES);
     let api_error = |place| ControlError::api(format!("read Namespace {name}"), place);
     let Some(found) = namespaces(member).get_opt(name).await.map_err(api_error(Place::Member))? else {
         return Ok(None);

@@ -133,7 +133,7 @@ pub(super) async fn drain(
     let DrainQuery { namespaces, records, to, over, ttl, scope } = query;
     let request = DrainRequest { namespaces, records, to: to.map(Into::into), over, ttl, dry_run: false };
     let action = drain::start(admin.clone(), cluster.clone(), request, scope);
-    admin.operate(&caller, Operation::Drain(&cluster), action).await.map(Json)
+    Box::pin(admin.operate(&caller, Operation::Drain(&cluster), action)).await.map(Json)
 }
 
 /// Removes drains, so that the cluster gets its traffic back at once.
@@ -149,7 +149,7 @@ pub(super) async fn undrain(
     let UndrainQuery { namespaces, records, scope } = query;
     let request = DrainRequest { namespaces, records, ..DrainRequest::default() };
     let action = drain::remove(admin.clone(), cluster.clone(), request, scope);
-    admin.operate(&caller, Operation::Undrain(&cluster), action).await.map(Json)
+    Box::pin(admin.operate(&caller, Operation::Undrain(&cluster), action)).await.map(Json)
 }
 
 /// Releases held deletions.

@@ -23,7 +23,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::{dns, federation, policy, report, site, traffic};
+use crate::{
+    dns, federation, policy, report,
+    resources::{self, Resource},
+    site, traffic,
+};
 
 /// Version of the schemas; incremented with every change of one.
 pub const VERSION: u32 = 16;
@@ -37,10 +41,7 @@ const CATEGORY: &str = "mcdns";
 
 /// A kind: its names, columns and fields.
 struct Kind {
-    group: &'static str,
-    version: &'static str,
-    name: &'static str,
-    plural: &'static str,
+    resource: Resource,
     /// Short names for `kubectl`. They must not collide with those of Kubernetes, KubeFed or external-dns.
     short_names: &'static [&'static str],
     /// Description of the kind.
@@ -116,10 +117,7 @@ const AGE: Column = Column {
 
 const KINDS: &[Kind] = &[
     Kind {
-        group: "core.kubefed.io",
-        version: "v1beta1",
-        name: "KubeFedCluster",
-        plural: "kubefedclusters",
+        resource: resources::CLUSTERS,
         short_names: &["kfc"],
         description: "A member of the federation: how to reach its API server, and what is known about it.",
         columns: &[
@@ -138,10 +136,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::spec_and_status::<federation::ClusterSpec, federation::ClusterStatus>(), &["spec"]),
     },
     Kind {
-        group: "mcdns.io",
-        version: "v1alpha1",
-        name: "Drain",
-        plural: "drains",
+        resource: resources::DRAINS,
         short_names: &["drn"],
         description: "Moves traffic away from a cluster on a schedule. Ignored outside the system namespace.",
         columns: &[
@@ -159,10 +154,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::spec_and_status::<traffic::DrainSpec, TrafficStatus<traffic::DrainStatus>>(), &["spec"]),
     },
     Kind {
-        group: "mcdns.io",
-        version: "v1alpha1",
-        name: site::KIND,
-        plural: site::PLURAL,
+        resource: resources::SITES,
         short_names: &["msite"],
         description: "A linked installation of mcdns, or this one. Written by `mcdns link` in the system namespace.",
         columns: &[
@@ -181,10 +173,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::spec_and_status::<site::SiteSpec, site::SiteStatus>(), &["spec"]),
     },
     Kind {
-        group: "mcdns.io",
-        version: "v1alpha1",
-        name: report::KIND,
-        plural: "sitereports",
+        resource: resources::REPORTS,
         short_names: &["srep"],
         description: "What the leader has observed in the members, for servers that cannot read them. Written by mcdns.",
         columns: &[
@@ -195,10 +184,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::spec::<report::SiteReportSpec>("The index of the report, or one of its shards."), &["spec"]),
     },
     Kind {
-        group: "mcdns.io",
-        version: "v1alpha1",
-        name: "TrafficPolicy",
-        plural: "trafficpolicies",
+        resource: resources::POLICIES,
         short_names: &["tpol"],
         description: "Health checks, failover, proximity and weights for records in the same namespace.",
         columns: &[
@@ -217,10 +203,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::spec_and_status::<policy::PolicySpec, TrafficStatus<policy::PolicyStatus>>(), &["spec"]),
     },
     Kind {
-        group: "multiclusterdns.kubefed.io",
-        version: "v1alpha1",
-        name: "DNSEndpoint",
-        plural: "dnsendpoints",
+        resource: resources::ENDPOINTS,
         short_names: &["dnsep"],
         description: "RRsets that external-dns or another publisher takes from the host.",
         columns: &[
@@ -233,10 +216,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::spec_and_status::<dns::DnsEndpointSpec, limits::DnsEndpointStatus>(), &[]),
     },
     Kind {
-        group: "multiclusterdns.kubefed.io",
-        version: "v1alpha1",
-        name: "Domain",
-        plural: "domains",
+        resource: resources::DOMAINS,
         short_names: &["dom"],
         description: "A zone that names are made in. Ignored outside the system namespace.",
         columns: &[
@@ -254,10 +234,7 @@ const KINDS: &[Kind] = &[
         fields: || (shape::top_level::<dns::Domain, dns::DomainRules>(), &["domain"]),
     },
     Kind {
-        group: "multiclusterdns.kubefed.io",
-        version: "v1alpha1",
-        name: "IngressDNSRecord",
-        plural: "ingressdnsrecords",
+        resource: resources::INGRESS_RECORDS,
         short_names: &["idr"],
         description: "Requests names for the Ingress with the same namespace and name.",
         columns: &[
@@ -275,10 +252,7 @@ const KINDS: &[Kind] = &[
         },
     },
     Kind {
-        group: "multiclusterdns.kubefed.io",
-        version: "v1alpha1",
-        name: "ServiceDNSRecord",
-        plural: "servicednsrecords",
+        resource: resources::SERVICE_RECORDS,
         short_names: &["sdr"],
         description: "Requests names for the Service with the same namespace and name.",
         columns: &[
@@ -297,13 +271,18 @@ const KINDS: &[Kind] = &[
     },
 ];
 
+/// The resources that [`crds`] defines, in the same order.
+pub fn defined_resources() -> impl ExactSizeIterator<Item = Resource> {
+    KINDS.iter().map(|kind| kind.resource)
+}
+
 /// Every definition, complete, sorted by group and kind.
 pub fn crds() -> Vec<Value> {
     KINDS.iter().map(definition).collect()
 }
 
 fn definition(kind: &Kind) -> Value {
-    let Kind { group, version, name, plural, short_names, .. } = kind;
+    let Kind { resource: Resource { group, version, kind: name, plural, .. }, short_names, .. } = kind;
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -348,8 +327,8 @@ fn schema(kind: &Kind) -> Value {
     if !required.is_empty() {
         schema["required"] = json!(required);
     }
-    limits::put(kind.name, &mut schema);
-    if unknown::REFUSED_IN.contains(&kind.name) {
+    limits::put(kind.resource.kind, &mut schema);
+    if unknown::REFUSED_IN.contains(&kind.resource.kind) {
         unknown::refuse(&mut schema);
     }
     schema

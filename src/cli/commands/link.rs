@@ -187,7 +187,7 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
         let (verb, what) = match step {
             Step::Apply(object) if as_yaml => {
                 // The site is also named in a label, because tools that split the output by cluster drop comments.
-                let mut value = object.value().clone();
+                let mut value = object.value();
                 value["metadata"]["labels"]["mcdns.io/apply-at"] = site.as_str().into();
                 for (key, mark) in mcdns_api::NO_PRUNE {
                     value["metadata"]["annotations"][key] = mark.into();

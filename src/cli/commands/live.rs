@@ -377,8 +377,8 @@ async fn read_host(host: &Host, settings: &Settings, only: Option<ResourceKind>)
     }
     if only.is_none() && !settings.has_file() {
         let maps = mcdns_control::join::settings_maps(&client, &namespace).await.unwrap_or_default();
-        let mut texts = maps.iter().filter_map(|map| map.data["data"]["settings.yaml"].as_str());
-        read.installed = texts.find_map(|text| settings.with_installed(text)).map(Box::new);
+        let mut texts = maps.iter().filter_map(mcdns_control::join::settings_text);
+        read.installed = texts.find_map(|text| settings.with_installed(&text)).map(Box::new);
     }
     Ok(read)
 }

@@ -352,7 +352,7 @@ fn render_dry_run(request: &JoinRequest, access: &Access, arguments: &Join) -> R
     }
     let mut add = |place: &str, object: &Planned| {
         if objects {
-            write!(text, "---\n# {place}: {object}\n{}", serde_saphyr::to_string(object.value())?)?;
+            write!(text, "---\n# {place}: {object}\n{}", serde_saphyr::to_string(&object.value())?)?;
         } else {
             writeln!(text, "{place}\tapply\t{object}")?;
         }

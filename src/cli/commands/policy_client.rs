@@ -9,7 +9,10 @@ use kube::{
     Api,
     api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams},
 };
-use mcdns_api::policy::{FailoverSpec, LastValid, PinStatus, PolicyStatus};
+use mcdns_api::{
+    policy::{FailoverSpec, LastValid, PinStatus, PolicyStatus},
+    resources::POLICIES,
+};
 use mcdns_control::join::Failure;
 use mcdns_model::{
     check::{CommandFlags, ErrorWithHelp, Help, OneLine, with_help},
@@ -99,8 +102,8 @@ impl PolicyClient {
         let choice = ServerChoice { admin: None, host, settings, output };
         choice.announce_host();
         let client = kube_clients::host(host, settings, "").await?;
-        let kind = GroupVersionKind::gvk("mcdns.io", "v1alpha1", "TrafficPolicy");
-        let api = Api::namespaced_with(client, namespace, &ApiResource::from_gvk_with_plural(&kind, "trafficpolicies"));
+        let kind = GroupVersionKind::gvk(POLICIES.group, POLICIES.version, POLICIES.kind);
+        let api = Api::namespaced_with(client, namespace, &ApiResource::from_gvk_with_plural(&kind, POLICIES.plural));
         Ok(Self {
             api,
             name: name.to_owned(),

@@ -26,7 +26,7 @@ pub(super) fn print(arguments: &args::Settings, settings: &Settings, output: Out
     })?;
     let mut tables = Vec::new();
     for map in &maps {
-        let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+        let Some(text) = &mcdns_control::join::settings_text(map) else { continue };
         let name = format!("ConfigMap {}/{}", map.namespace().unwrap_or_default(), map.name_any());
         tables.push(Settings::installed(text, &name, [])?.describe());
     }

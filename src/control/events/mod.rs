@@ -17,6 +17,10 @@ use std::{
 };
 
 use kube::Client;
+use mcdns_api::resources::{
+    CLUSTERS, DOMAINS, DRAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES, FEDERATED_SERVICES,
+    FEDERATED_STATUSES, INGRESS_RECORDS, LEASES, POLICIES, Resource, SERVICE_RECORDS,
+};
 use mcdns_backoff::Backoff;
 use mcdns_model::check::{OneLine, causes};
 use serde_json::{Value, json};
@@ -25,10 +29,8 @@ use tokio::{sync::watch, time::Instant};
 use self::correlator::{EventCorrelator, PendingEvent};
 use crate::{
     Leadership,
-    host::{
-        ApiError, ApiPath, CLUSTERS, DOMAINS, DRAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES,
-        FEDERATED_SERVICES, FEDERATED_STATUSES, Host, INGRESS_RECORDS, LEASES, POLICIES, Resource, SERVICE_RECORDS,
-    },
+    host::{ApiError, ApiPath, Host},
+    objects::Object,
     time::now_micros,
 };
 
@@ -243,8 +245,8 @@ impl EventWriter {
         let Some(resource) = regarding.resource().filter(|_| regarding.uid.is_none()) else {
             return Ok(regarding.uid.clone());
         };
-        match self.host.read(ApiPath::object(resource, &regarding.namespace, &regarding.name), limit).await {
-            Ok(object) => Ok(object["metadata"]["uid"].as_str().map(str::to_owned)),
+        match self.host.read::<Object>(ApiPath::object(resource, &regarding.namespace, &regarding.name), limit).await {
+            Ok(object) => Ok(object.metadata.uid),
             Err(error) if error.is_server_wide() => Err(error),
             Err(_) => Ok(None),
         }
@@ -265,8 +267,8 @@ impl EventWriter {
             about["uid"] = json!(uid);
         }
         let event = json!({
-            "apiVersion": "events.k8s.io/v1",
-            "kind": "Event",
+            "apiVersion": EVENTS.api_version,
+            "kind": EVENTS.kind,
             "metadata": {"namespace": regarding.namespace, "name": name},
             "eventTime": time,
             "reportingController": "mcdns",

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use http::{HeaderMap, StatusCode, header};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Status, StatusDetails};
 use mcdns_model::{
     check::{HasHelp, Reason, said as sanitize},
     collections::StableSort as _,
 };
-use serde_json::Value;
 
 /// Longest wait accepted from `Retry-After`; longer ones are cut to this.
 const MAX_RETRY_AFTER: Duration = Duration::from_mins(5);
@@ -173,24 +173,23 @@ pub(super) struct RequestTarget<'a> {
 }
 
 pub(super) fn classify(code: StatusCode, headers: &HeaderMap, body: &[u8], target: &RequestTarget<'_>) -> ApiError {
-    let status: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
-    let text = status["message"].as_str().unwrap_or_default();
-    let message = || match status["message"].as_str() {
-        Some(message) => sanitize(message),
-        None => sanitize(&String::from_utf8_lossy(body)),
-    };
+    let Status { message: text, details, .. } = serde_json::from_slice(body).unwrap_or_default();
+    let StatusDetails { name, kind, retry_after_seconds, causes, .. } = details.unwrap_or_default();
+    let message = || sanitize(&text.clone().unwrap_or_else(|| String::from_utf8_lossy(body).into_owned()));
+    let text = text.as_deref().unwrap_or_default();
     let seconds = headers.get(header::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
-    let seconds = seconds.or(status["details"]["retryAfterSeconds"].as_u64());
+    let seconds = seconds.or(retry_after_seconds.and_then(|seconds| u64::try_from(seconds).ok()));
+    let is_terminating = causes.iter().flatten().any(|cause| cause.reason.as_deref() == Some("NamespaceTerminating"));
     let after = seconds.map(|seconds| Duration::from_secs(seconds).min(MAX_RETRY_AFTER));
     match code.as_u16() {
         401 => ApiError::Unauthorized { message: message() },
-        403 if has_cause(&status, "NamespaceTerminating") => ApiError::Terminating,
+        403 if is_terminating => ApiError::Terminating,
         // Admission also returns 403, for an exhausted quota or a policy. That is not an RBAC problem.
         403 => missing_rule(text, target).unwrap_or_else(|| ApiError::Invalid { message: message() }),
         // A missing object is named in the details; a missing kind, or a proxy's 404, is not.
-        404 if target.named && status["details"]["name"].is_string() => ApiError::NotFound,
+        404 if target.named && name.is_some() => ApiError::NotFound,
         // For an object to create in a missing namespace, the details name the namespace.
-        404 if status["details"]["kind"] == "namespaces" => ApiError::NotFound,
+        404 if kind.as_deref() == Some("namespaces") => ApiError::NotFound,
         404 => {
             let group = if target.group.is_empty() { "" } else { "." };
             ApiError::KindMissing { resource: format!("{}{group}{}", target.resource, target.group) }
@@ -226,11 +225,6 @@ fn without_positions(path: &str) -> String {
         .collect()
 }
 
-fn has_cause(status: &Value, reason: &str) -> bool {
-    let causes = status["details"]["causes"].as_array().into_iter().flatten();
-    causes.into_iter().any(|cause| cause["reason"] == reason)
-}
-
 /// The missing rule, parsed from the authorizer's message; `None` if the message is from something else. It is more
 /// precise than the request: applying an object that does not exist also needs `create`.
 fn missing_rule(message: &str, target: &RequestTarget<'_>) -> Option<ApiError> {
@@ -252,7 +246,7 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -9,80 +9,30 @@ mod error;
 
 use std::time::Duration;
 
-use http::{Method, Request, header};
+use http::{HeaderValue, Request, header};
 use http_body_util::{BodyExt, Limited};
-use kube::{Client, client::Body};
+use kube::{
+    Client,
+    api::{DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions},
+    client::Body,
+};
+use mcdns_api::resources::{REPORTS, Resource};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub use error::ApiError;
 
-use crate::MANAGER;
+use crate::{MANAGER, objects::List};
 
 /// Maximum response size. Objects in etcd have at most 1.5 MiB, so a larger response is not from Kubernetes.
 const MAX_RESPONSE_SIZE: usize = 8 << 20;
 
 /// Page size of lists. The metadata of an object takes 1 to 2 KB.
-const PAGE: usize = 500;
+const PAGE: u32 = 500;
 /// The `Accept` header for a metadata-only list, with a fallback to full objects.
 const METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 /// The `Accept` header for the metadata of one object.
 const OBJECT_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
-
-/// The group, version and resource of a kind.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Resource {
-    /// API group; empty for the core group.
-    pub(crate) group: &'static str,
-    /// Version.
-    pub(crate) version: &'static str,
-    /// Plural, in lower case.
-    pub(crate) plural: &'static str,
-}
-
-/// `leases` of `coordination.k8s.io/v1`.
-pub(crate) const LEASES: Resource = Resource { group: "coordination.k8s.io", version: "v1", plural: "leases" };
-/// `events` of `events.k8s.io/v1`.
-pub(crate) const EVENTS: Resource = Resource { group: "events.k8s.io", version: "v1", plural: "events" };
-/// `secrets` of `v1`.
-pub(crate) const SECRETS: Resource = Resource { group: "", version: "v1", plural: "secrets" };
-/// `serviceaccounts` of `v1`.
-pub(crate) const SERVICE_ACCOUNTS: Resource = Resource { group: "", version: "v1", plural: "serviceaccounts" };
-/// `servicednsrecords`.
-pub(crate) const SERVICE_RECORDS: Resource = dns("servicednsrecords");
-/// `ingressdnsrecords`.
-pub(crate) const INGRESS_RECORDS: Resource = dns("ingressdnsrecords");
-/// `domains`.
-pub(crate) const DOMAINS: Resource = dns("domains");
-/// `dnsendpoints` of KubeFed.
-pub(crate) const ENDPOINTS: Resource = dns("dnsendpoints");
-/// `dnsendpoints` of external-dns.
-pub(crate) const EXTERNAL_DNS_ENDPOINTS: Resource =
-    Resource { group: "externaldns.k8s.io", version: "v1alpha1", plural: "dnsendpoints" };
-/// `kubefedclusters`.
-pub(crate) const CLUSTERS: Resource =
-    Resource { group: "core.kubefed.io", version: "v1beta1", plural: "kubefedclusters" };
-/// `trafficpolicies`.
-pub(crate) const POLICIES: Resource = Resource { group: "mcdns.io", version: "v1alpha1", plural: "trafficpolicies" };
-/// `drains`.
-pub(crate) const DRAINS: Resource = Resource { plural: "drains", ..POLICIES };
-/// `sitereports`. They are large, so responses have only their metadata.
-pub(crate) const REPORTS: Resource = Resource { plural: mcdns_api::report::PLURAL, ..POLICIES };
-
-/// `federatedservices` of KubeFed.
-pub(crate) const FEDERATED_SERVICES: Resource = federated("federatedservices");
-/// `federatedingresses` of KubeFed.
-pub(crate) const FEDERATED_INGRESSES: Resource = federated("federatedingresses");
-/// `federatedservicestatuses` of KubeFed.
-pub(crate) const FEDERATED_STATUSES: Resource =
-    Resource { group: "core.kubefed.io", version: "v1alpha1", plural: "federatedservicestatuses" };
-
-const fn federated(plural: &'static str) -> Resource {
-    Resource { group: "types.kubefed.io", version: "v1beta1", plural }
-}
-
-const fn dns(plural: &'static str) -> Resource {
-    Resource { group: "multiclusterdns.kubefed.io", version: "v1alpha1", plural }
-}
 
 /// The API path of a collection, an object or a subresource.
 #[derive(Debug, Clone, Copy)]
@@ -106,25 +56,14 @@ impl<'a> ApiPath<'a> {
         Self { subresource, ..self }
     }
 
-    fn path(&self) -> Result<String, ApiError> {
-        let Resource { group, version, plural } = self.resource;
-        let mut path = if group.is_empty() { format!("/api/{version}") } else { format!("/apis/{group}/{version}") };
-        for (segment, value) in [("namespaces", self.namespace), (plural, self.name), (self.subresource, "")] {
-            if !is_segment(value) {
-                return Err(ApiError::Invalid { message: format!("{value:?} is not a valid object name") });
-            }
-            // A cluster-wide object has no namespace; an object to create has no name in the path.
-            if segment.is_empty() || (segment == "namespaces" && value.is_empty()) {
-                continue;
-            }
-            path.push('/');
-            path.push_str(segment);
-            if !value.is_empty() {
-                path.push('/');
-                path.push_str(value);
-            }
+    /// Returns the requests for its collection, and the rest of its path.
+    fn split(&self) -> Result<(kube::core::Request, String), ApiError> {
+        if let Some(invalid) = [self.namespace, self.name].into_iter().find(|value| !is_segment(value)) {
+            return Err(ApiError::Invalid { message: format!("{invalid:?} is not a valid object name") });
         }
-        Ok(path)
+        let collection = self.resource.path(Some(self.namespace).filter(|namespace| !namespace.is_empty()));
+        let separator = if self.subresource.is_empty() { "" } else { "/" };
+        Ok((kube::core::Request::new(collection), format!("{}{separator}{}", self.name, self.subresource)))
     }
 
     /// The resource as written in an RBAC rule.
@@ -141,6 +80,11 @@ impl<'a> ApiPath<'a> {
 fn is_segment(value: &str) -> bool {
     !matches!(value, "." | "..")
         && value.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b':'))
+}
+
+/// Converts a response to the type that it should have.
+pub(crate) fn parse<T: DeserializeOwned>(response: Value) -> Result<T, ApiError> {
+    serde_json::from_value(response).map_err(|error| ApiError::Garbage { message: error.to_string() })
 }
 
 /// A client of an API server.
@@ -160,7 +104,10 @@ enum Verb<'a> {
     Apply,
     DryRunApply,
     Merge,
-    Delete,
+    Delete {
+        uid: &'a str,
+        resource_version: &'a str,
+    },
 }
 
 impl Host {
@@ -168,19 +115,17 @@ impl Host {
         Self { client }
     }
 
-    pub(crate) async fn read(&self, target: ApiPath<'_>, limit: Duration) -> Result<Value, ApiError> {
-        self.send(Verb::Get, target, None, limit).await
+    pub(crate) async fn read<T: DeserializeOwned>(&self, target: ApiPath<'_>, limit: Duration) -> Result<T, ApiError> {
+        parse(self.send(Verb::Get, target, None, limit).await?)
     }
 
     /// Lists one page of object metadata in all namespaces. `token` is `metadata.continue` of the previous page, or
     /// empty.
-    pub(crate) async fn list(&self, resource: Resource, token: &str, limit: Duration) -> Result<Value, ApiError> {
-        self.send(Verb::List(token), ApiPath::object(resource, "", ""), None, limit).await
+    pub(crate) async fn list(&self, resource: Resource, token: &str, limit: Duration) -> Result<List<Value>, ApiError> {
+        parse(self.send(Verb::List(token), ApiPath::object(resource, "", ""), None, limit).await?)
     }
 
     pub(crate) async fn create(&self, target: ApiPath<'_>, body: &Value, limit: Duration) -> Result<Value, ApiError> {
-        // The name of the new object is in the body; the path is that of the collection, or of the subresource.
-        let target = if target.subresource.is_empty() { ApiPath { name: "", ..target } } else { target };
         self.send(Verb::Create, target, Some(body), limit).await
     }
 
@@ -212,13 +157,7 @@ impl Host {
         resource_version: &str,
         limit: Duration,
     ) -> Result<Value, ApiError> {
-        let body = serde_json::json!({
-            "apiVersion": "v1",
-            "kind": "DeleteOptions",
-            "preconditions": {"uid": uid, "resourceVersion": resource_version},
-            "propagationPolicy": "Background",
-        });
-        self.send(Verb::Delete, target, Some(&body), limit).await
+        self.send(Verb::Delete { uid, resource_version }, target, None, limit).await
     }
 
     #[tracing::instrument(
@@ -258,49 +197,51 @@ impl Host {
 
 impl Verb<'_> {
     fn request(self, target: &ApiPath<'_>, body: Option<&Value>) -> Result<Request<Body>, ApiError> {
-        let path = target.path()?;
-        let (method, query, content) = match self {
-            Self::Get => (Method::GET, String::new(), None),
-            Self::List(token) if is_segment(token) => (Method::GET, format!("?limit={PAGE}&continue={token}"), None),
-            Self::List(_) => {
-                return Err(ApiError::Garbage { message: "the continue token of the list is not valid".to_owned() });
+        let (requests, name) = target.split()?;
+        let bytes = || body.map(Value::to_string).unwrap_or_default().into_bytes();
+        let field_manager = Some(MANAGER.to_owned());
+        let post = PostParams { field_manager: field_manager.clone(), ..PostParams::default() };
+        let apply = PatchParams::apply(MANAGER).force();
+        let request = match self {
+            Self::Get if name.is_empty() => requests.list(&ListParams::default()),
+            Self::Get => requests.get(&name, &GetParams::default()),
+            Self::List("") => requests.list(&ListParams::default().limit(PAGE)),
+            Self::List(token) => requests.list(&ListParams::default().limit(PAGE).continue_token(token)),
+            Self::Create if target.subresource.is_empty() => requests.create(&post, bytes()),
+            Self::Create => requests.create_subresource(target.subresource, target.name, &post, bytes()),
+            Self::Update => requests.replace(&name, &post, bytes()),
+            Self::Apply => requests.patch(&name, &apply, &Patch::Apply(body)),
+            Self::DryRunApply => requests.patch(&name, &apply.dry_run(), &Patch::Apply(body)),
+            Self::Merge => {
+                requests.patch(&name, &PatchParams { field_manager, ..PatchParams::default() }, &Patch::Merge(body))
             }
-            Self::Create => (Method::POST, format!("?fieldManager={MANAGER}"), Some("application/json")),
-            Self::Update => (Method::PUT, format!("?fieldManager={MANAGER}"), Some("application/json")),
-            Self::Apply | Self::DryRunApply => {
-                let dry_run = if matches!(self, Self::DryRunApply) { "&dryRun=All" } else { "" };
-                (
-                    Method::PATCH,
-                    format!("?fieldManager={MANAGER}&force=true{dry_run}"),
-                    Some("application/apply-patch+yaml"),
-                )
+            Self::Delete { uid, resource_version } => {
+                let preconditions =
+                    Preconditions { uid: Some(uid.to_owned()), resource_version: Some(resource_version.to_owned()) };
+                requests.delete(&name, &DeleteParams::background().preconditions(preconditions))
             }
-            Self::Merge => (Method::PATCH, format!("?fieldManager={MANAGER}"), Some("application/merge-patch+json")),
-            Self::Delete => (Method::DELETE, String::new(), Some("application/json")),
         };
+        let mut request = request.map_err(|error| ApiError::Invalid { message: error.to_string() })?;
         let accept = match self {
             Self::List(_) => METADATA,
+            // Reports are large.
             _ if target.resource == REPORTS => OBJECT_METADATA,
             _ => "application/json",
         };
-        let mut request =
-            Request::builder().method(method).uri(format!("{path}{query}")).header(header::ACCEPT, accept);
-        if let Some(content) = content {
-            request = request.header(header::CONTENT_TYPE, content);
-        }
-        let invalid = |message: String| ApiError::Invalid { message };
-        let bytes = body.map(serde_json::to_vec).transpose().map_err(|error| invalid(error.to_string()))?;
-        request.body(Body::from(bytes.unwrap_or_default())).map_err(|error| invalid(error.to_string()))
+        request.headers_mut().insert(header::ACCEPT, HeaderValue::from_static(accept));
+        Ok(request.map(Body::from))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use mcdns_api::resources::{EVENTS, SECRETS, SERVICE_RECORDS};
+
     use super::*;
 
     #[test]
     fn paths_are_those_of_the_kubernetes_api() {
-        let path = |target: ApiPath<'_>| target.path().expect("a path");
+        let path = |target: ApiPath<'_>| Verb::Get.request(&target, None).expect("a request").uri().path().to_owned();
         assert_eq!(path(ApiPath::object(SECRETS, "fed", "c1-token")), "/api/v1/namespaces/fed/secrets/c1-token");
         assert_eq!(
             path(ApiPath::object(SERVICE_RECORDS, "shop", "web").sub("status")),
@@ -312,7 +253,7 @@ mod tests {
     #[test]
     fn names_cannot_escape_their_path_segment() {
         for name in ["..", ".", "a/b", "a?b", "a#b", "a%2fb", "a b"] {
-            assert!(ApiPath::object(SECRETS, "fed", name).path().is_err(), "{name}");
+            assert!(ApiPath::object(SECRETS, "fed", name).split().is_err(), "{name}");
         }
     }
 }

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::DynamicObject;
+use mcdns_api::resources::{CLUSTER_ROLES, EVENTS, NAMESPACES, ROLES};
 use mcdns_model::traffic::CHECK_ANNOTATION;
 use serde_json::{Value, json};
 
 use super::{
-    JoinRequest, Planned, Token,
+    JoinRequest, Planned, Rule, Token,
     objects::{self, READ, READ_VERBS},
 };
+use crate::objects::{Data, view};
 
 /// Annotation of the KubeFedCluster: the discovery sources whose resources mcdns may read, separated by commas.
 pub(super) const SOURCES_ANNOTATION: &str = "mcdns.io/sources";
@@ -67,10 +69,8 @@ pub enum Credential {
 impl Credential {
     /// Determines the kind of credential from the Secret that an earlier join created in the host.
     pub(super) fn of_secret(secret: &DynamicObject) -> Self {
-        let text = |key: &str| {
-            let bytes = data_encoding::BASE64.decode(secret.data["data"][key].as_str()?.as_bytes()).ok()?;
-            String::from_utf8(bytes).ok()
-        };
+        let data: Data = view(&secret.data);
+        let text = |key: &str| data.decode(key);
         if let Some(user) = text(TOKEN_USER_KEY) {
             return Self::TokenFile { user };
         }
@@ -103,7 +103,7 @@ impl Access {
             Credential::TokenFile { user } => ("User", user.as_str()),
             Credential::ExpiringToken | Credential::NonExpiringToken => return None,
         };
-        Some(json!({"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": name}))
+        Some(json!({"apiGroup": ROLES.group, "kind": kind, "name": name}))
     }
 
     /// The keys that replace the token in the Secret.
@@ -124,12 +124,11 @@ impl Access {
         if !self.has_account() {
             all.retain(|object| object.namespace().is_none() && object.kind() != "Namespace");
         }
-        for Planned(object) in &mut all {
-            if object["kind"] == "ClusterRole" {
-                let rules = object["rules"].as_array().cloned().unwrap_or_default();
-                object["rules"] = rules.into_iter().chain(self.additional_rules()).collect();
+        for object in &mut all {
+            if object.resource == CLUSTER_ROLES {
+                object.rules.extend(self.additional_rules());
             } else if let Some(subject) = self.foreign_subject() {
-                object["subjects"] = json!([subject]);
+                object.subjects = vec![subject];
             }
         }
         all.extend((self.credential == Some(Credential::NonExpiringToken)).then(|| objects::token_secret(request)));
@@ -138,41 +137,33 @@ impl Access {
 
     /// The objects for the host, in order of creation. Without a `ServiceAccount`, only the expiry of `token` is used.
     pub fn host_objects(&self, request: &JoinRequest, token: &Token) -> Vec<Planned> {
-        let mut all = objects::host_objects(request, token);
-        for Planned(object) in &mut all {
-            if object["kind"] == "KubeFedCluster" && !self.sources.is_empty() {
-                object["metadata"]["annotations"][SOURCES_ANNOTATION] = self.sources.join(",").into();
-            }
-            if object["kind"] == "KubeFedCluster" && self.events {
-                object["metadata"]["annotations"][crate::member_events::EVENTS_ANNOTATION] = "true".into();
-            }
-            if object["kind"] == "KubeFedCluster"
-                && let Some(url) = &self.check
-            {
-                object["metadata"]["annotations"][CHECK_ANNOTATION] = url.as_str().into();
-            }
-            if !self.has_account()
-                && let Some(data) = object.get_mut("stringData").and_then(Value::as_object_mut)
-            {
-                data.remove("token");
-                data.extend(self.keys_without_token().into_iter().map(|(key, value)| (key.to_owned(), value.into())));
-            }
+        let [mut secret, mut cluster] = objects::host_objects(request, token);
+        if !self.sources.is_empty() {
+            cluster = cluster.with_annotation(SOURCES_ANNOTATION, self.sources.join(","));
         }
-        all
+        if self.events {
+            cluster = cluster.with_annotation(crate::member_events::EVENTS_ANNOTATION, "true");
+        }
+        if let Some(url) = &self.check {
+            cluster = cluster.with_annotation(CHECK_ANNOTATION, url);
+        }
+        if !self.has_account() {
+            secret.string_data.remove("token");
+            secret.string_data.extend(self.keys_without_token().into_iter().map(|(key, value)| (key, value.into())));
+        }
+        vec![secret, cluster]
     }
 
     /// The rules for what [`READ`] does not cover.
-    fn additional_rules(&self) -> impl Iterator<Item = Value> {
+    fn additional_rules(&self) -> impl Iterator<Item = Rule> {
         let rules = self.resources.iter().filter_map(|(group, resources)| {
             let is_covered =
                 |resource: &&str| READ.iter().any(|(groups, names)| groups.contains(group) && names.contains(resource));
             let resources: Vec<&str> = resources.iter().copied().filter(|resource| !is_covered(resource)).collect();
-            (!resources.is_empty()).then(|| json!({"apiGroups": [group], "resources": resources, "verbs": READ_VERBS}))
+            (!resources.is_empty()).then(|| Rule::new(&[group], &resources, READ_VERBS))
         });
-        let events =
-            self.events.then(|| json!({"apiGroups": ["events.k8s.io"], "resources": ["events"], "verbs": ["create"]}));
-        rules.chain(events).chain(self.identity.then(|| {
-            json!({"apiGroups": [""], "resources": ["namespaces"], "resourceNames": ["kube-system"], "verbs": ["get"]})
-        }))
+        let events = self.events.then(|| Rule::on(EVENTS, &["create"]));
+        let identity = self.identity.then(|| Rule::on(NAMESPACES, &["get"]).only("kube-system"));
+        rules.chain(events).chain(identity)
     }
 }

@@ -5,7 +5,10 @@ use kube::{
     Api, ResourceExt,
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
-use mcdns_api::token::NEVER_EXPIRES;
+use mcdns_api::{
+    resources::{CLUSTER_ROLE_BINDINGS, CLUSTERS, NAMESPACES, SECRETS},
+    token::NEVER_EXPIRES,
+};
 use mcdns_engine::CORDON_ANNOTATION;
 use mcdns_model::{collections::SortedMap, traffic::CHECK_ANNOTATION};
 use serde_json::{Value, json};
@@ -16,12 +19,15 @@ use super::{
     access::{EKS_KEYS, TOKEN_USER_KEY},
     duplicates, installed,
     objects::{
-        self, CA_CERT_KEY, CONNECTION_FIELDS, JOINED_SERVER_ANNOTATION, account_of, is_created_by_join,
+        self, CA_CERT_KEY, CONNECTION_FIELDS, JOINED_SERVER_ANNOTATION, account_of, cluster_wide, is_created_by_join,
         is_of_another_host, namespaced,
     },
     token, verify,
 };
-use crate::cordon;
+use crate::{
+    cordon,
+    objects::{Connection, Data, Object, view},
+};
 
 /// Field manager of everything that join applies.
 pub(crate) const MANAGER: &str = "mcdns-join";
@@ -63,9 +69,8 @@ pub async fn join(
     if matches!(credential, Credential::TokenFile { .. }) {
         // A repeated join keeps an address that an operator has edited.
         let kept = if options.existing == Existing::Repeat { found.as_ref() } else { None };
-        let server = kept.and_then(|found| found.data["spec"]["apiEndpoint"].as_str());
-        installed::require_token_file(&clients.host, &request.namespace, server.unwrap_or(&request.endpoint.url))
-            .await?;
+        let server = kept.map_or_else(|| request.endpoint.url.clone(), |found| Connection::of(found).api_endpoint);
+        installed::require_token_file(&clients.host, &request.namespace, &server).await?;
     }
     let mut revocation = None;
     if access.revoke && access.has_account() {
@@ -87,7 +92,7 @@ pub async fn join(
     for object in access.host_objects(request, &token) {
         progress(format!("applying {object} in the host"));
         if let Some(found) = found.as_ref().filter(|_| object.kind() == "KubeFedCluster") {
-            let joined_ca = secret.as_ref().map_or(&Value::Null, |secret| &secret.data["data"][CA_CERT_KEY]);
+            let joined_ca = secret.as_ref().and_then(|secret| view::<Data>(&secret.data).data.remove(CA_CERT_KEY));
             update_cluster(&clients.host, object, found, joined_ca, options.existing, progress).await?;
         } else {
             let applied = apply(&clients.host, Place::Host, &object).await?;
@@ -129,7 +134,7 @@ async fn apply_in_member(
     host: &str,
     progress: &mut dyn FnMut(String),
 ) -> Result<(), ControlError> {
-    let mut account = None;
+    let mut account: Option<String> = None;
     for object in objects {
         progress(format!("applying {object} in the member"));
         let object = match object.kind() {
@@ -137,10 +142,11 @@ async fn apply_in_member(
                 create_namespace(member, &object).await?;
                 continue;
             }
-            "Secret" => object.of_account(account.as_deref()),
+            // Otherwise the token controller could attribute the Secret to a deleted account with the same name.
+            "Secret" if let Some(uid) = &account => object.with_annotation("kubernetes.io/service-account.uid", uid),
             _ => object,
-        }
-        .of_host(host);
+        };
+        let object = object.with_annotation(objects::HOST_ANNOTATION, host);
         let applied = apply(member, Place::Member, &object).await?;
         if object.kind() == "ServiceAccount" {
             account = applied.uid();
@@ -152,7 +158,7 @@ async fn apply_in_member(
 /// Fails unless the host has the KubeFedCluster CRD and the system namespace.
 async fn require_host(clients: &Clients, request: &JoinRequest) -> Result<(), ControlError> {
     require_crd(&clients.host).await?;
-    let namespaces = Api::<DynamicObject>::all_with(clients.host.clone(), &objects::resource("v1", "Namespace"));
+    let namespaces = cluster_wide(&clients.host, NAMESPACES);
     let namespace = namespaces.get_opt(&request.namespace).await;
     let namespace = namespace.map_err(ControlError::api("read the system namespace", Place::Host))?;
     namespace.map(|_| ()).ok_or_else(|| ControlError::NoNamespace(request.namespace.clone()))
@@ -169,9 +175,9 @@ async fn with_known_names(
     let clusters = cordon::clusters(&clients.host, &request.namespace);
     let cluster = clusters.get_opt(request.member.as_str()).await;
     let cluster = cluster.map_err(ControlError::api(format!("read KubeFedCluster {}", request.member), Place::Host))?;
-    let name = cluster.as_ref().and_then(|cluster| cluster.data["spec"]["secretRef"]["name"].as_str());
-    let Some(name) = name else { return Ok((request.clone(), None)) };
-    let secrets = namespaced(&clients.host, "v1", "Secret", &request.namespace);
+    let name = cluster.map(|cluster| Connection::of(&cluster).secret_ref.name);
+    let Some(name) = name.as_deref().filter(|name| !name.is_empty()) else { return Ok((request.clone(), None)) };
+    let secrets = namespaced(&clients.host, SECRETS, &request.namespace);
     let secret = secrets.get_opt(name).await.map_err(ControlError::api(format!("read Secret {name}"), Place::Host))?;
     let Some(secret) = secret.filter(is_created_by_join) else { return Ok((request.clone(), None)) };
     let account = account_of(&secret).filter(|(namespace, _)| *namespace == request.namespace);
@@ -185,8 +191,7 @@ async fn with_known_names(
 /// the name of that binding, if it exists.
 async fn kubefedctl_binding(clients: &Clients, request: &JoinRequest) -> Result<Option<String>, ControlError> {
     let name = format!("kubefed-controller-manager:{}", request.service_account());
-    let resource = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRoleBinding");
-    let found = Api::<DynamicObject>::all_with(clients.member.clone(), &resource).get_opt(&name).await;
+    let found = cluster_wide(&clients.member, CLUSTER_ROLE_BINDINGS).get_opt(&name).await;
     let found = found.map_err(ControlError::api(format!("read ClusterRoleBinding {name}"), Place::Member))?;
     Ok(found.map(|_| name))
 }
@@ -252,13 +257,13 @@ async fn check_existing(
 /// mcdns can reach, so the original address counts too.
 pub(super) fn is_same_cluster(found: &DynamicObject, server: &str) -> bool {
     let joined = found.metadata.annotations.as_ref().and_then(|all| all.get(JOINED_SERVER_ANNOTATION));
-    found.data["spec"]["apiEndpoint"] == *server || joined.is_some_and(|joined| joined == server)
+    Connection::of(found).api_endpoint == server || joined.is_some_and(|joined| joined == server)
 }
 
 /// Fails unless the host has the kind KubeFedCluster.
 pub async fn require_crd(host: &kube::Client) -> Result<(), ControlError> {
-    match host.list_api_group_resources("core.kubefed.io/v1beta1").await {
-        Ok(list) if list.resources.iter().any(|resource| resource.kind == "KubeFedCluster") => Ok(()),
+    match host.list_api_group_resources(CLUSTERS.api_version).await {
+        Ok(list) if list.resources.iter().any(|resource| resource.kind == CLUSTERS.kind) => Ok(()),
         Ok(_) => Err(ControlError::NoCrd),
         Err(kube::Error::Api(status)) if status.code == 404 => Err(ControlError::NoCrd),
         Err(error) => Err(ControlError::api("list the API resources", Place::Host)(error)),
@@ -266,10 +271,9 @@ pub async fn require_crd(host: &kube::Client) -> Result<(), ControlError> {
 }
 
 pub(crate) fn api(client: &kube::Client, object: &Planned) -> Api<DynamicObject> {
-    let resource = object.resource();
     match object.namespace() {
-        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
-        None => Api::all_with(client.clone(), &resource),
+        Some(namespace) => namespaced(client, object.resource, namespace),
+        None => cluster_wide(client, object.resource),
     }
 }
 
@@ -280,7 +284,7 @@ async fn create_namespace(client: &kube::Client, object: &Planned) -> Result<(),
     if namespaces.get_opt(object.name()).await.map_err(api_error())?.is_some() {
         return Ok(());
     }
-    let wanted: DynamicObject = serde_json::from_value(object.value().clone())
+    let wanted: DynamicObject = serde_json::from_value(object.value())
         .map_err(|error| ControlError::Shape { what: object.to_string(), reason: error.to_string() })?;
     match namespaces.create(&PostParams::default(), &wanted).await {
         Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
@@ -300,24 +304,29 @@ async fn update_cluster(
     client: &kube::Client,
     wanted: Planned,
     found: &DynamicObject,
-    joined_ca: &Value,
+    joined_ca: Option<String>,
     existing: Existing,
     progress: &mut dyn FnMut(String),
 ) -> Result<(), ControlError> {
-    let endpoint = &found.data["spec"]["apiEndpoint"];
-    if existing == Existing::Repeat && *endpoint != wanted.value()["spec"]["apiEndpoint"] {
+    let edited = Connection::of(found);
+    let joining: Connection = view(&wanted.spec);
+    if existing == Existing::Repeat && edited.api_endpoint != joining.api_endpoint {
         progress(format!(
             "its apiEndpoint stays {}, as changed since it joined; that address was not checked",
-            endpoint.as_str().unwrap_or_default()
+            edited.api_endpoint
         ));
-        return apply(client, Place::Host, &wanted.with_connection_of(found, joined_ca)).await.map(|_| ());
+        // A CA that is still the one of the last join follows its rotation.
+        let ca_bundle = if edited.ca_bundle == joined_ca { joining.ca_bundle } else { edited.ca_bundle };
+        let connection = Connection { ca_bundle, secret_ref: joining.secret_ref, ..edited };
+        return apply(client, Place::Host, &wanted.with_spec(connection)).await.map(|_| ());
     }
     let applied = apply(client, Place::Host, &wanted).await?;
     if existing != Existing::TakeOver {
         return Ok(());
     }
     // An apply leaves the fields that another manager wrote, and an old caBundle would keep the member unreachable.
-    let is_stale = |field: &str| !applied.data["spec"][field].is_null() && wanted.value()["spec"][field].is_null();
+    let applied: Object = view(&applied.data);
+    let is_stale = |field: &str| applied.spec.get(field).is_some() && wanted.spec.get(field).is_none();
     let stale: SortedMap<&str, Value> =
         CONNECTION_FIELDS.iter().filter(|field| is_stale(field)).map(|field| (*field, Value::Null)).collect();
     if stale.is_empty() {
@@ -342,7 +351,8 @@ async fn remove_stale_keys(
     wanted: &Planned,
     applied: &DynamicObject,
 ) -> Result<(), ControlError> {
-    let is_stale = |key: &&str| !applied.data["data"][*key].is_null() && wanted.value()["stringData"][*key].is_null();
+    let applied: Data = view(&applied.data);
+    let is_stale = |key: &&str| applied.data.contains_key(*key) && !wanted.string_data.contains_key(key);
     let keys = [CA_CERT_KEY, "token", TOKEN_USER_KEY].into_iter().chain(EKS_KEYS);
     let stale: SortedMap<&str, Value> = keys.filter(is_stale).map(|key| (key, Value::Null)).collect();
     if stale.is_empty() {

@@ -6,12 +6,13 @@ use kube::{
     Api, ResourceExt,
     api::{DynamicObject, ListParams},
 };
+use mcdns_api::resources::CLUSTER_ROLES;
 
 use super::{
     Clients, ControlError, JoinRequest, Place,
-    objects::{self, HOST_ANNOTATION, MEMBER_ANNOTATION},
+    objects::{self, HOST_ANNOTATION, MEMBER_ANNOTATION, cluster_wide},
 };
-use crate::cordon;
+use crate::{cordon, objects::Connection};
 
 /// Fails if an existing KubeFedCluster refers to the joining cluster. `host` is the UID of the host's `kube-system`.
 pub(super) async fn refuse_duplicate(clients: &Clients, request: &JoinRequest, host: &str) -> Result<(), ControlError> {
@@ -22,16 +23,16 @@ pub(super) async fn refuse_duplicate(clients: &Clients, request: &JoinRequest, h
     }
     let is_host = objects::identity(&clients.member, Place::Member).await? == host;
     // A cluster can have several URLs, so also look in it for a `ClusterRole` that an earlier join created.
-    let kind = objects::resource("rbac.authorization.k8s.io/v1", "ClusterRole");
+
     let managed = ListParams::default().labels("app.kubernetes.io/managed-by=mcdns");
-    let roles = list(Api::all_with(clients.member.clone(), &kind), &managed).await;
+    let roles = list(cluster_wide(&clients.member, CLUSTER_ROLES), &managed).await;
     let mut roles = roles.map_err(ControlError::api("list the ClusterRoles", Place::Member))?;
     roles.retain(|role| has_annotation(role, HOST_ANNOTATION, host));
     let is_duplicate = |cluster: &&DynamicObject| {
-        let (spec, endpoint) = (&cluster.data["spec"], &request.endpoint);
+        let connection = Connection::of(cluster);
         is_host && has_annotation(cluster, "mcdns.io/in-cluster", "true")
             || roles.iter().any(|role| has_annotation(role, MEMBER_ANNOTATION, &cluster.name_any()))
-            || spec["apiEndpoint"] == *endpoint.url && spec["proxyURL"].as_str() == endpoint.proxy.as_deref()
+            || connection.api_endpoint == request.endpoint.url && connection.proxy_url == request.endpoint.proxy
     };
     let Some(duplicate) = clusters.iter().find(is_duplicate) else { return Ok(()) };
     Err(ControlError::Exists {

@@ -4,18 +4,30 @@
 use std::collections::BTreeSet;
 
 use http::Uri;
+use k8s_openapi::api::rbac::v1::Subject;
 use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, ListParams},
 };
+use mcdns_api::resources::{CONFIG_MAPS, ROLE_BINDINGS};
 use mcdns_config::{Settings, TokenFile};
 use mcdns_model::{collections::CollectBTree as _, discovery::DiscoveryOptions};
+use serde::Deserialize;
 
 use super::{ControlError, JoinRequest, Place, access::SOURCES_ANNOTATION, objects::namespaced};
-use crate::cordon;
+use crate::{
+    cordon,
+    objects::{Data, view},
+};
 
 /// Selects the objects of the chart, and of the Kustomize base.
 const INSTALLED: &str = "app.kubernetes.io/part-of=mcdns";
+
+/// The subjects of a `RoleBinding`.
+#[derive(Default, Deserialize)]
+struct Binding {
+    subjects: Vec<Subject>,
+}
 
 /// Returns the discovery settings of each mcdns installation that uses this system namespace.
 ///
@@ -28,7 +40,7 @@ const INSTALLED: &str = "app.kubernetes.io/part-of=mcdns";
 pub async fn installed_options(host: &Client, system_namespace: &str) -> Result<Vec<DiscoveryOptions>, ControlError> {
     let mut all = Vec::new();
     for map in settings_maps(host, system_namespace).await? {
-        let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+        let Some(text) = &settings_text(&map) else { continue };
         let what = format!("ConfigMap {}/{}", map.namespace().unwrap_or_default(), map.name_any());
         all.push(mcdns_config::discovery_options_in(text, "settings.yaml").map_err(|error| {
             let reason = format!("its sources cannot be read; name them with --sources\n{error}");
@@ -46,7 +58,7 @@ pub(super) async fn require_token_file(
 ) -> Result<(), ControlError> {
     let address = server.parse::<Uri>().unwrap_or_default();
     for map in settings_maps(host, system_namespace).await? {
-        let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+        let Some(text) = &settings_text(&map) else { continue };
         let Ok(settings) = Settings::installed(text, "settings.yaml", []) else { continue };
         let is_listed = |entry: &TokenFile| entry.admits(address.host().unwrap_or_default(), address.port_u16());
         if !settings.token_files().iter().any(is_listed) {
@@ -61,16 +73,21 @@ pub(super) async fn require_token_file(
 
 /// Returns each `ConfigMap` of the installations that use this system namespace.
 pub async fn settings_maps(host: &Client, system_namespace: &str) -> Result<Vec<DynamicObject>, ControlError> {
-    let bindings = namespaced(host, "rbac.authorization.k8s.io/v1", "RoleBinding", system_namespace);
+    let bindings = namespaced(host, ROLE_BINDINGS, system_namespace);
     let bindings = list(&bindings, "RoleBindings").await?;
-    let subjects = bindings.iter().filter_map(|binding| binding.data["subjects"].as_array()).flatten();
-    let namespaces: BTreeSet<&str> =
-        subjects.filter_map(|subject| subject["namespace"].as_str()).chain([system_namespace]).collect_btree();
+    let subjects = bindings.iter().flat_map(|binding| view::<Binding>(&binding.data).subjects);
+    let namespaces: BTreeSet<_> =
+        subjects.filter_map(|subject| subject.namespace).chain([system_namespace.to_owned()]).collect_btree();
     let mut all = Vec::new();
     for namespace in namespaces {
-        all.extend(list(&namespaced(host, "v1", "ConfigMap", namespace), "ConfigMaps").await?);
+        all.extend(list(&namespaced(host, CONFIG_MAPS, &namespace), "ConfigMaps").await?);
     }
     Ok(all)
+}
+
+/// Returns the settings in one of the [`settings_maps`].
+pub fn settings_text(map: &DynamicObject) -> Option<String> {
+    view::<Data>(&map.data).data.remove("settings.yaml")
 }
 
 /// Returns the sources that an earlier join granted rights for.

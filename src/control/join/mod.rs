@@ -29,6 +29,7 @@ mod failure;
 mod installed;
 mod names;
 pub mod objects;
+mod planned;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -44,8 +45,8 @@ pub use apply::{join, require_crd};
 pub use contexts::contexts_of_member;
 pub use endpoint::{EndpointError, MemberEndpoint};
 pub use failure::Failure;
-pub use installed::settings_maps;
 pub use installed::{granted_sources, installed_options};
+pub use installed::{settings_maps, settings_text};
 use mcdns_model::{
     check::{HasHelp, Help},
     command, help,
@@ -53,7 +54,9 @@ use mcdns_model::{
 pub(crate) use names::service_account_name;
 use names::token_secret_name;
 pub use names::{MemberName, object_name};
-pub use objects::{Place, Planned, host_objects, member_objects};
+pub use objects::{Place, host_objects, member_objects};
+pub use planned::Planned;
+pub(crate) use planned::Rule;
 pub(crate) use token::{of_secret as token_of_secret, request_token};
 
 /// The parameters of a join.

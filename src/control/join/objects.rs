@@ -16,9 +16,13 @@ use kube::{
     Api, Client, ResourceExt,
     core::{ApiResource, DynamicObject, GroupVersionKind},
 };
-use serde_json::{Value, json};
+use mcdns_api::{
+    federation::SecretReference,
+    resources::{CLUSTERS, NAMESPACES, Resource, SECRETS, SERVICE_ACCOUNTS},
+};
 
-use super::{ControlError, JoinRequest, Token, token_secret_name};
+use super::{ControlError, JoinRequest, Planned, Rule, Token, planned::MANAGED_BY, token_secret_name};
+use crate::objects::Connection;
 
 /// What mcdns reads in a member: API groups and resources, with `get`, `list` and `watch` on each.
 pub const READ: &[(&[&str], &[&str])] = &[
@@ -49,11 +53,6 @@ pub(super) const CONNECTION_FIELDS: &[&str] = &["apiEndpoint", "caBundle", "disa
 /// Key of the member's CA certificate in the Secret.
 pub(super) const CA_CERT_KEY: &str = "ca.crt";
 
-/// Label with the tool that manages an object.
-const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-/// Its value.
-const MCDNS: &str = "mcdns";
-
 /// One of the two clusters of a join.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
@@ -62,10 +61,6 @@ pub enum Place {
     /// The host cluster.
     Host,
 }
-
-/// An object to create.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Planned(pub(crate) Value);
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -76,92 +71,49 @@ impl fmt::Display for Place {
     }
 }
 
-/// `Kind namespace/name` or `Kind name`.
-impl fmt::Display for Planned {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.namespace() {
-            Some(namespace) => write!(f, "{} {namespace}/{}", self.kind(), self.name()),
-            None => write!(f, "{} {}", self.kind(), self.name()),
-        }
-    }
-}
-
 /// The objects for the member, in order of creation.
 pub fn member_objects(request: &JoinRequest) -> Vec<Planned> {
     let account = request.service_account();
     let namespace = request.namespace.as_str();
     let role = role_name(&account);
-    let member = request.member.as_str();
-    let mut rules: Vec<Value> = READ
-        .iter()
-        .map(|(groups, resources)| json!({"apiGroups": groups, "resources": resources, "verbs": READ_VERBS}))
-        .collect();
-    rules.push(json!({"nonResourceURLs": HEALTH_PATHS, "verbs": ["get"]}));
-    let own_token = json!([{
-        "apiGroups": [""], "resources": ["serviceaccounts/token"], "resourceNames": [account], "verbs": ["create"],
-    }]);
-    let rbac = "rbac.authorization.k8s.io/v1";
-    let subjects = json!([{"kind": "ServiceAccount", "name": account, "namespace": namespace}]);
-    let role_ref = |kind: &str| json!({"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": role.as_str()});
-    let cluster_scoped = || metadata(member, None, &role);
-    let in_namespace = || metadata(member, Some(namespace), &role);
-    let binding = |kind: &str, metadata: Value, role: &str| json!({"apiVersion": rbac, "kind": kind, "metadata": metadata, "roleRef": role_ref(role), "subjects": subjects});
-    [
-        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata(member, None, namespace)}),
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata(member, Some(namespace), &account)}),
-        json!({"apiVersion": rbac, "kind": "ClusterRole", "metadata": cluster_scoped(), "rules": rules}),
-        binding("ClusterRoleBinding", cluster_scoped(), "ClusterRole"),
-        json!({"apiVersion": rbac, "kind": "Role", "metadata": in_namespace(), "rules": own_token}),
-        binding("RoleBinding", in_namespace(), "Role"),
-    ]
-    .map(Planned)
-    .into()
+    let mut rules: Vec<_> = READ.iter().map(|(groups, resources)| Rule::new(groups, resources, READ_VERBS)).collect();
+    rules.push(Rule { paths: HEALTH_PATHS.into(), verbs: vec!["get"], ..Rule::default() });
+    let mut all =
+        vec![Planned::new(NAMESPACES, None, namespace), Planned::new(SERVICE_ACCOUNTS, Some(namespace), &account)];
+    all.extend(Planned::grant(None, &role, (namespace, &account), rules));
+    all.extend(Planned::grant(Some(namespace), &role, (namespace, &account), vec![Rule::own_token(&account)]));
+    all.into_iter().map(|object| object.with_annotation(MEMBER_ANNOTATION, request.member.as_str())).collect()
 }
 
 /// The Secret into which the member's token controller writes a token that does not expire.
 pub(super) fn token_secret(request: &JoinRequest) -> Planned {
     let account = request.service_account();
-    let mut metadata = metadata(request.member.as_str(), Some(&request.namespace), &token_secret_name(&account));
-    metadata["annotations"]["kubernetes.io/service-account.name"] = account.into();
-    Planned(
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "kubernetes.io/service-account-token"}),
-    )
+    Planned::new(SECRETS, Some(&request.namespace), &token_secret_name(&account))
+        .with_annotation(MEMBER_ANNOTATION, request.member.as_str())
+        .for_token_of(&account)
 }
 
-/// The objects for the host, in order of creation.
-pub fn host_objects(request: &JoinRequest, token: &Token) -> Vec<Planned> {
-    let namespace = Some(request.namespace.as_str());
-    let member = request.member.as_str();
-    let secret_name = request.secret_name();
-    let mut secret = metadata(member, namespace, &secret_name);
-    let account = format!("{}/{}", request.namespace, request.service_account());
-    secret["annotations"][SERVICE_ACCOUNT_ANNOTATION] = account.into();
-    secret["annotations"][EXPIRES_ANNOTATION] = token.expires.as_str().into();
-    let mut data = json!({"token": token.secret});
-    let mut spec = json!({"apiEndpoint": request.endpoint.url, "secretRef": {"name": secret_name}});
-    if let (Some(authority), Some(bundle)) = (&request.endpoint.authority, request.endpoint.ca_bundle()) {
-        data[CA_CERT_KEY] = authority.as_str().into();
-        spec["caBundle"] = bundle.into();
-    }
-    if request.endpoint.insecure {
-        spec["disabledTLSValidations"] = json!(["*"]);
-    }
-    if let Some(proxy) = request.endpoint.stored_proxy() {
-        spec["proxyURL"] = proxy.into();
-    }
-    [
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": secret, "stringData": data, "type": "Opaque"}),
-        json!({
-            "apiVersion": "core.kubefed.io/v1beta1", "kind": "KubeFedCluster",
-            "metadata": {
-                "annotations": {JOINED_SERVER_ANNOTATION: request.endpoint.url}, "labels": {MANAGED_BY: MCDNS},
-                "name": member, "namespace": namespace,
-            },
-            "spec": spec,
-        }),
-    ]
-    .map(Planned)
-    .into()
+/// The objects for the host, in order of creation: the Secret and the KubeFedCluster.
+pub fn host_objects(request: &JoinRequest, token: &Token) -> [Planned; 2] {
+    let JoinRequest { namespace, member, endpoint, .. } = request;
+    let mut secret = Planned::new(SECRETS, Some(namespace), &request.secret_name())
+        .with_annotation(MEMBER_ANNOTATION, member.as_str())
+        .with_annotation(SERVICE_ACCOUNT_ANNOTATION, format!("{namespace}/{}", request.service_account()))
+        .with_annotation(EXPIRES_ANNOTATION, &token.expires);
+    secret.secret_type = Some("Opaque");
+    secret.string_data.insert("token", token.secret.clone());
+    secret.string_data.extend(endpoint.authority.clone().map(|authority| (CA_CERT_KEY, authority)));
+    let connection = Connection {
+        api_endpoint: endpoint.url.clone(),
+        ca_bundle: endpoint.ca_bundle(),
+        disabled_tls_validations: endpoint.insecure.then(|| vec!["*".to_owned()]),
+        proxy_url: endpoint.stored_proxy().map(Into::into),
+        secret_ref: SecretReference { name: request.secret_name() },
+    };
+    let cluster = Planned::new(CLUSTERS, Some(namespace), member.as_str())
+        .with_annotation(JOINED_SERVER_ANNOTATION, &endpoint.url)
+        .with_spec(connection);
+    [secret, cluster]
 }
 
 /// Name of the roles and bindings of a `ServiceAccount`.
@@ -171,12 +123,13 @@ pub(crate) fn role_name(service_account: &str) -> String {
 
 /// True if join created the object, according to its label.
 pub(crate) fn is_created_by_join(object: &DynamicObject) -> bool {
-    object.metadata.labels.as_ref().and_then(|labels| labels.get(MANAGED_BY)).is_some_and(|value| value == MCDNS)
+    let (label, mcdns) = MANAGED_BY;
+    object.labels().get(label).is_some_and(|value| value == mcdns)
 }
 
 /// The conventional ID of a cluster: the UID of its namespace `kube-system`.
 pub(crate) async fn identity(cluster: &Client, place: Place) -> Result<String, ControlError> {
-    let namespaces = Api::<DynamicObject>::all_with(cluster.clone(), &resource("v1", "Namespace"));
+    let namespaces = cluster_wide(cluster, NAMESPACES);
     let found = namespaces.get_opt("kube-system").await;
     let found = found.map_err(ControlError::api("read Namespace kube-system", place))?;
     Ok(found.and_then(|namespace| namespace.uid()).unwrap_or_default())
@@ -198,82 +151,23 @@ pub(crate) fn account_of(secret: &DynamicObject) -> Option<(&str, &str)> {
 }
 
 /// The objects of a kind in a namespace.
-pub(crate) fn namespaced(client: &Client, api_version: &str, kind: &str, namespace: &str) -> Api<DynamicObject> {
-    Api::namespaced_with(client.clone(), namespace, &resource(api_version, kind))
+pub(crate) fn namespaced(client: &Client, resource: Resource, namespace: &str) -> Api<DynamicObject> {
+    Api::namespaced_with(client.clone(), namespace, &api_resource(resource))
 }
 
-/// The API resource of a kind that join creates.
-pub(crate) fn resource(api_version: &str, kind: &str) -> ApiResource {
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    // All these kinds have regular plurals.
-    ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind))
+/// The objects of a kind in the whole cluster.
+pub(crate) fn cluster_wide(client: &Client, resource: Resource) -> Api<DynamicObject> {
+    Api::all_with(client.clone(), &api_resource(resource))
 }
 
-fn metadata(member: &str, namespace: Option<&str>, name: &str) -> Value {
-    let mut metadata = json!({"annotations": {MEMBER_ANNOTATION: member}, "labels": {MANAGED_BY: MCDNS}, "name": name});
-    if let Some(namespace) = namespace {
-        metadata["namespace"] = namespace.into();
-    }
-    metadata
-}
-
-impl Planned {
-    /// Annotates an object in a member with the [`identity`] of its host.
-    pub(super) fn of_host(mut self, host: &str) -> Self {
-        self.0["metadata"]["annotations"][HOST_ANNOTATION] = host.into();
-        self
-    }
-
-    /// Binds a token Secret to the UID of its `ServiceAccount`. Otherwise the token controller could attribute it to a
-    /// deleted account with the same name.
-    pub(super) fn of_account(mut self, uid: Option<&str>) -> Self {
-        self.0["metadata"]["annotations"]["kubernetes.io/service-account.uid"] = uid.into();
-        self
-    }
-
-    /// Copies the connection fields of the existing KubeFedCluster. If its `caBundle` is still `joined_ca`, which the
-    /// last join wrote, that field is not copied, so that it follows a rotation of the CA.
-    pub(super) fn with_connection_of(mut self, existing: &DynamicObject, joined_ca: &Value) -> Self {
-        let is_ca_edited = existing.data["spec"]["caBundle"] != *joined_ca;
-        let is_connection =
-            |field: &String| CONNECTION_FIELDS.contains(&field.as_str()) && (field != "caBundle" || is_ca_edited);
-        if let Some(spec) = self.0["spec"].as_object_mut() {
-            spec.retain(|field, _| !is_connection(field));
-            let existing = existing.data["spec"].as_object().into_iter().flatten();
-            spec.extend(
-                existing.filter(|(field, _)| is_connection(field)).map(|(f, value)| (f.clone(), value.clone())),
-            );
-        }
-        self
-    }
-
-    /// The manifest.
-    pub fn value(&self) -> &Value {
-        &self.0
-    }
-
-    /// Its kind.
-    pub fn kind(&self) -> &str {
-        self.0["kind"].as_str().unwrap_or_default()
-    }
-
-    /// Its name.
-    pub fn name(&self) -> &str {
-        self.0["metadata"]["name"].as_str().unwrap_or_default()
-    }
-
-    /// Its namespace, where the kind has one.
-    pub fn namespace(&self) -> Option<&str> {
-        self.0["metadata"]["namespace"].as_str()
-    }
-
-    pub(crate) fn resource(&self) -> ApiResource {
-        resource(self.0["apiVersion"].as_str().unwrap_or_default(), self.kind())
-    }
+fn api_resource(Resource { group, version, kind, plural, .. }: Resource) -> ApiResource {
+    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::join::MemberEndpoint;
 
@@ -377,22 +271,5 @@ mod tests {
             })
         );
         assert_eq!(objects[0].value()["stringData"].as_object().map(serde_json::Map::len), Some(1));
-    }
-
-    #[test]
-    fn resources_have_their_plural() {
-        for (api_version, kind, plural) in [
-            ("v1", "Namespace", "namespaces"),
-            ("v1", "ServiceAccount", "serviceaccounts"),
-            ("v1", "Secret", "secrets"),
-            ("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "clusterrolebindings"),
-            ("core.kubefed.io/v1beta1", "KubeFedCluster", "kubefedclusters"),
-            ("multiclusterdns.kubefed.io/v1alpha1", "ServiceDNSRecord", "servicednsrecords"),
-            ("multiclusterdns.kubefed.io/v1alpha1", "IngressDNSRecord", "ingressdnsrecords"),
-            ("multiclusterdns.kubefed.io/v1alpha1", "Domain", "domains"),
-            ("multiclusterdns.kubefed.io/v1alpha1", "DNSEndpoint", "dnsendpoints"),
-        ] {
-            assert_eq!(resource(api_version, kind).plural, plural);
-        }
     }
 }

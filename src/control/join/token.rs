@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use data_encoding::BASE64;
 use kube::{Client, api::PostParams};
-use mcdns_api::token::NEVER_EXPIRES;
+use mcdns_api::{resources::SERVICE_ACCOUNTS, token::NEVER_EXPIRES};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -13,7 +13,10 @@ use super::{
     apply::api,
     objects::{self, is_created_by_join, is_of_another_host, namespaced},
 };
-use crate::unjoin::delete;
+use crate::{
+    objects::{Data, Object, view},
+    unjoin::delete,
+};
 
 /// Requested token lifetime: a year. Servers may give less (EKS a day); mcdns renews it in time.
 const LIFETIME_SECONDS: i64 = 365 * 24 * 3600;
@@ -21,6 +24,14 @@ const LIFETIME_SECONDS: i64 = 365 * 24 * 3600;
 const AUTHENTICATION_CACHE: Duration = Duration::from_secs(15);
 /// Pause between two reads of an object that a controller is about to change.
 const PAUSE: Duration = Duration::from_millis(250);
+
+/// The status of a `TokenRequest`.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct IssuedToken {
+    token: String,
+    expiration_timestamp: String,
+}
 
 /// A revocation that the member's API servers may not enforce yet.
 pub(super) struct Revocation(Instant);
@@ -83,10 +94,7 @@ pub(super) async fn delete_secret(member: &Client, request: &JoinRequest) -> Res
 
 /// Waits until the member's token controller has written a token into the Secret.
 pub(crate) async fn of_secret(member: &Client, secret: &Planned, timeout: Duration) -> Result<Token, ControlError> {
-    let token = |found: Option<&Value>| {
-        let token = BASE64.decode(found?["data"]["token"].as_str()?.as_bytes()).ok()?;
-        String::from_utf8(token).ok().filter(|token| !token.is_empty())
-    };
+    let token = |found: Option<&Value>| view::<Data>(found?).decode("token").filter(|token| !token.is_empty());
     let reason = "the member wrote no token into it; check that kube-controller-manager runs its token controller, or \
                   join with --non-expiring-token=false";
     let secret = wait_for(member, secret, timeout, reason, token).await?;
@@ -100,7 +108,7 @@ pub(super) async fn request(client: &Client, request: &JoinRequest) -> Result<To
 
 /// Requests an expiring token of any `ServiceAccount`.
 pub(crate) async fn request_token(client: &Client, namespace: &str, account: &str) -> Result<Token, ControlError> {
-    let accounts = namespaced(client, "v1", "ServiceAccount", namespace);
+    let accounts = namespaced(client, SERVICE_ACCOUNTS, namespace);
     let wanted = json!({
         "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {},
         "spec": {"expirationSeconds": LIFETIME_SECONDS},
@@ -109,9 +117,10 @@ pub(crate) async fn request_token(client: &Client, namespace: &str, account: &st
         accounts.create_subresource("token", account, &PostParams::default(), &wanted).await.map_err(
             ControlError::api(format!("request a token of ServiceAccount {namespace}/{account}"), Place::Member),
         )?;
-    let text = |field: &str| response["status"][field].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
-    match (text("token"), text("expirationTimestamp")) {
-        (Some(secret), Some(expires)) => Ok(Token { secret, expires }),
+    match view::<Object<Value, IssuedToken>>(&response).status {
+        IssuedToken { token: secret, expiration_timestamp: expires } if !secret.is_empty() && !expires.is_empty() => {
+            Ok(Token { secret, expires })
+        }
         _ => Err(ControlError::Shape {
             what: format!("the TokenRequest of ServiceAccount {namespace}/{account}"),
             reason: "it has no token or no expiry time".to_owned(),

@@ -3,13 +3,16 @@
 use std::time::Duration;
 
 use http::{Request, StatusCode};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use kube::{Client, Config, client::Body, config::AuthInfo};
+use mcdns_api::resources::{OWN_ACCESS_REVIEWS, Resource};
 use mcdns_kube_client::{proxy, tls};
 use mcdns_model::check::said;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Failure, JoinRequest, Planned, Token};
+use crate::objects::{Object, ReviewStatus, view};
 
 /// Pause between attempts. It takes a moment until the authorizer knows new roles.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -98,8 +101,8 @@ async fn ready(client: &Client) -> Result<(), Unverified> {
         return Ok(());
     }
     let text = String::from_utf8_lossy(&body);
-    let object: Value = serde_json::from_str(&text).unwrap_or_default();
-    let message = said(object["message"].as_str().unwrap_or(&text));
+    let object: Status = serde_json::from_str(&text).unwrap_or_default();
+    let message = said(object.message.as_deref().unwrap_or(&text));
     Err(Unverified {
         reason: if message.is_empty() { status.to_string() } else { message },
         is_refused: matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN),
@@ -107,41 +110,36 @@ async fn ready(client: &Client) -> Result<(), Unverified> {
 }
 
 async fn allowed(client: &Client, attributes: &Value) -> Result<bool, String> {
-    let mut review = json!({
-        "apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "metadata": {},
-    });
-    review["spec"] = attributes.clone();
+    let Resource { api_version, kind, .. } = OWN_ACCESS_REVIEWS;
+    let review = json!({"apiVersion": api_version, "kind": kind, "metadata": {}, "spec": attributes});
     let body = serde_json::to_vec(&review).map_err(|error| error.to_string())?;
-    let request = Request::post("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews")
+    let request = Request::post(OWN_ACCESS_REVIEWS.path(None))
         .header(http::header::CONTENT_TYPE, "application/json")
         .body(body)
         .map_err(|error| error.to_string())?;
     let response: Value = client.request(request).await.map_err(|error| Failure(error).to_string())?;
-    Ok(response["status"]["allowed"] == true)
+    Ok(view::<Object<Value, ReviewStatus>>(&response).status.allowed)
 }
 
 /// The permissions that the roles among these objects grant: as text, and as the `spec` of a `SelfSubjectAccessReview`.
 fn permissions(granted: &[Planned]) -> Vec<(String, Value)> {
-    fn items<'a>(rule: &'a Value, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-        rule[key].as_array().into_iter().flatten().filter_map(Value::as_str)
-    }
     let mut all = Vec::new();
     for role in granted {
-        for rule in role.value()["rules"].as_array().into_iter().flatten() {
-            for path in items(rule, "nonResourceURLs") {
+        for rule in &role.rules {
+            for path in &rule.paths {
                 all.push((format!("get {path}"), json!({"nonResourceAttributes": {"path": path, "verb": "get"}})));
             }
-            let (name, namespace) = (items(rule, "resourceNames").next(), role.namespace());
+            let (name, namespace) = (rule.resource_names.first(), role.namespace());
             let object = name.map(|name| match namespace {
                 Some(namespace) => format!(" of {namespace}/{name}"),
                 None => format!(" {name}"),
             });
             let object = object.unwrap_or_default();
-            let groups = items(rule, "apiGroups");
-            for (group, path) in groups.flat_map(|group| items(rule, "resources").map(move |path| (group, path))) {
+            let groups = rule.api_groups.iter();
+            for (group, path) in groups.flat_map(|group| rule.resources.iter().map(move |path| (group, path))) {
                 let (resource, subresource) = path.split_once('/').unwrap_or((path, ""));
                 let dot = if group.is_empty() { "" } else { "." };
-                for verb in items(rule, "verbs") {
+                for verb in &rule.verbs {
                     let attributes = json!({
                         "group": group, "name": name, "namespace": namespace, "resource": resource,
                         "subresource": subresource, "verb": verb,

@@ -44,6 +44,7 @@ use tokio::{
     time::Instant,
 };
 
+pub(crate) use self::election::Lease;
 use self::election::{Election, Round};
 use crate::host::Host;
 

@@ -1,12 +1,19 @@
 //! The Kubernetes requests of `mcdns link` and `mcdns unlink` in one site's host cluster.
 
+use std::collections::BTreeMap;
+
 use kube::{
     Api, Client, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams},
 };
-use mcdns_api::{site, token::SERVICE_ACCOUNT_ANNOTATION};
+use mcdns_api::{
+    resources::{NAMESPACES, RESOURCE_QUOTAS, SITES},
+    site,
+    token::SERVICE_ACCOUNT_ANNOTATION,
+};
 use mcdns_config::InstalledSite;
 use mcdns_model::{check::HasHelp as _, help};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
@@ -18,15 +25,23 @@ use crate::{
     cordon,
     join::{
         ControlError, MemberEndpoint, Place, Planned, api,
-        objects::{identity, namespaced, resource},
-        settings_maps,
+        objects::{cluster_wide, identity, namespaced},
+        settings_maps, settings_text,
     },
+    objects::{Object, view},
 };
 
 /// The field manager of everything that a link writes.
 const MANAGER: &str = "mcdns-link";
 /// Annotation of the settings `ConfigMap`: the site name to use if the settings have no `site.name`.
 const NAME_ANNOTATION: &str = "mcdns.io/site-name";
+
+/// The status of a `ResourceQuota`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct QuotaStatus {
+    used: BTreeMap<String, String>,
+}
 
 /// The host cluster of a site, as the operator reaches it.
 #[derive(Clone)]
@@ -47,7 +62,7 @@ impl Host {
 
     /// Reads the names of all namespaces.
     pub async fn namespaces(&self) -> Result<Vec<String>, LinkError> {
-        let namespaces = Api::<DynamicObject>::all_with(self.client.clone(), &resource("v1", "Namespace"));
+        let namespaces = cluster_wide(&self.client, NAMESPACES);
         let list = namespaces.list(&ListParams::default()).await.map_err(self.failed("list the namespaces"))?;
         Ok(list.iter().map(ResourceExt::name_any).collect())
     }
@@ -127,7 +142,7 @@ impl Host {
         let Self { context, client, namespace } = self;
         let mut found = Vec::new();
         for map in settings_maps(client, namespace).await.map_err(|error| self.in_context(error))? {
-            let Some(text) = map.data["data"]["settings.yaml"].as_str() else { continue };
+            let Some(text) = &settings_text(&map) else { continue };
             match mcdns_config::installed_site(text, "settings.yaml") {
                 Ok(site) if site.system_namespace == *namespace => {
                     let name = site.name.as_ref().or(map.annotations().get(NAME_ANNOTATION)).cloned();
@@ -209,9 +224,10 @@ impl Host {
         let (objects, params) = (api(&self.client, object), PatchParams::apply(MANAGER).force());
         let failed = || self.failed(format!("apply {object}"));
         let applied = objects.patch(object.name(), &params, &Patch::Apply(object.value())).await.map_err(failed())?;
+        let applied: Object<Value, QuotaStatus> = view(&applied.data);
         // The API server refuses SiteReports until the quota has a usage count. If the CRD is less than 30 s old, the
         // quota controller may take five minutes to add that count, so initialize it here.
-        if object.kind() == "ResourceQuota" && applied.data["status"]["used"][REPORT_COUNT].is_null() {
+        if object.resource == RESOURCE_QUOTAS && !applied.status.used.contains_key(REPORT_COUNT) {
             let patch = Patch::Merge(json!({"status": {"used": {(REPORT_COUNT): "0"}}}));
             match objects.patch_status(object.name(), &PatchParams::default(), &patch).await {
                 // Without this permission, reports only have to wait for the quota controller.
@@ -221,8 +237,8 @@ impl Host {
         }
         // Server-side apply keeps fields that other managers set, for example with kubectl. Remove those from a Site's
         // spec.
-        let fields = applied.data["spec"].as_object().filter(|_| object.kind() == site::KIND).into_iter().flatten();
-        for (field, _) in fields.filter(|(field, _)| object.value()["spec"].get(field).is_none()) {
+        let fields = applied.spec.as_object().filter(|_| object.kind() == site::KIND).into_iter().flatten();
+        for (field, _) in fields.filter(|(field, _)| object.spec.get(field).is_none()) {
             let patch = Patch::Merge(json!({"spec": {field: null}}));
             objects.patch(object.name(), &PatchParams::default(), &patch).await.map_err(failed())?;
         }
@@ -247,11 +263,11 @@ impl Host {
     }
 
     fn site_api(&self) -> Api<DynamicObject> {
-        namespaced(&self.client, site::API_VERSION, site::KIND, &self.namespace)
+        namespaced(&self.client, SITES, &self.namespace)
     }
 }
 
 fn belongs_to_link(found: &DynamicObject, wanted: &Planned) -> bool {
-    let owner = wanted.value()["metadata"]["annotations"][OWNER_ANNOTATION].as_str();
-    wanted.kind() == site::KIND || found.annotations().get(OWNER_ANNOTATION).map(String::as_str) == owner
+    let owner = wanted.metadata.annotations.get(OWNER_ANNOTATION);
+    wanted.kind() == site::KIND || found.annotations().get(OWNER_ANNOTATION) == owner
 }

@@ -41,7 +41,7 @@ fn apply_steps(all: &mut [Installation], steps: &[(usize, Step)]) {
         let sites = &mut all[*index].sites;
         match step {
             Step::Apply(object) if object.kind() == "Site" => {
-                sites.insert(object.name().to_owned(), serde_json::from_value(object.value().clone()).unwrap());
+                sites.insert(object.name().to_owned(), serde_json::from_value(object.value()).unwrap());
             }
             Step::Delete(object) if object.kind() == "Site" => {
                 sites.remove(object.name());
@@ -249,8 +249,8 @@ fn an_agent_gets_rights_only_in_its_inbox_and_none_to_secrets() {
     assert_eq!(tokens, [&(1, Step::Token(0))]);
     let inbox = objects::Objects { system: SYSTEM, name: "factory" }.inbox(Role::Agent, &objects::Account::default());
     assert!(inbox[1..].iter().all(|object| object.namespace() == Some("mcdns-site-factory")));
-    let rules = inbox.iter().filter_map(|object| object.value()["rules"].as_array()).flatten();
-    let resources: Vec<_> = rules.map(|rule| &rule["resources"]).collect();
+    let rules = inbox.iter().flat_map(|object| &object.rules).map(|rule| serde_json::json!(rule));
+    let resources: Vec<_> = rules.map(|rule| rule["resources"].clone()).collect();
     assert_eq!(json!(resources), json!([["sitereports"], ["leases"], ["leases"], ["serviceaccounts/token"]]));
 }
 

@@ -2,23 +2,26 @@
 
 use std::time::Duration;
 
-use data_encoding::BASE64;
 use kube::{
-    Api, ResourceExt,
-    api::{DynamicObject, PostParams},
+    ResourceExt,
+    api::{DynamicObject, ObjectMeta, PostParams, TypeMeta},
 };
 use mcdns_api::{
+    resources::TOKEN_REVIEWS,
     site::inbox,
     token::{EXPIRES_ANNOTATION, NEVER_EXPIRES},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     Host, LinkError,
     objects::{ACCOUNT, Objects},
     refuse,
 };
-use crate::join::{ControlError, Planned, Token, objects::resource, request_token, token_of_secret};
+use crate::{
+    join::{ControlError, Planned, Token, objects::cluster_wide, request_token, token_of_secret},
+    objects::{Data, Object, ReviewStatus, view},
+};
 
 /// How long a token controller may take to fill a Secret.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_mins(1);
@@ -86,14 +89,15 @@ async fn non_expiring_token(server: &Host, source: &Planned) -> Result<Token, Li
 
 /// Whether a server accepts the token in a Secret as that of a ServiceAccount.
 async fn accepts(server: &Host, account: &Planned, secret: Option<&DynamicObject>) -> Result<bool, LinkError> {
-    let token = secret.and_then(|secret| BASE64.decode(secret.data["data"]["token"].as_str()?.as_bytes()).ok());
+    let token = secret.and_then(|secret| view::<Data>(&secret.data).decode("token"));
     let Some(token) = token.filter(|token| !token.is_empty()) else { return Ok(false) };
-    let kind = resource("authentication.k8s.io/v1", "TokenReview");
-    let mut review = DynamicObject::new("", &kind).data(json!({"spec": {"token": String::from_utf8_lossy(&token)}}));
-    review.metadata.name = None;
-    let reviews = Api::<DynamicObject>::all_with(server.client.clone(), &kind);
+    let types = TypeMeta { api_version: TOKEN_REVIEWS.api_version.into(), kind: TOKEN_REVIEWS.kind.into() };
+    let review =
+        DynamicObject { types: Some(types), metadata: ObjectMeta::default(), data: json!({"spec": {"token": token}}) };
+    let reviews = cluster_wide(&server.client, TOKEN_REVIEWS);
     let review = reviews.create(&PostParams::default(), &review).await.map_err(server.failed("review a token"))?;
     // Also compare the UID: API servers cache authentications, so the token of a deleted account can still pass.
-    let (status, uid) = (&review.data["status"], server.get(account).await?.and_then(|found| found.metadata.uid));
-    Ok(status["authenticated"] == true && status["user"]["uid"].as_str() == uid.as_deref())
+    let uid = server.get(account).await?.and_then(|found| found.metadata.uid);
+    let status = view::<Object<Value, ReviewStatus>>(&review.data).status;
+    Ok(status.authenticated && status.user.uid == uid)
 }

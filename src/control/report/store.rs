@@ -5,9 +5,9 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use kube::{
     Api, Client,
-    api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
+    api::{DynamicObject, ListParams},
 };
-use mcdns_api::report::{API_VERSION, KIND, PLURAL, SiteReportSpec};
+use mcdns_api::{report::SiteReportSpec, resources::REPORTS};
 use mcdns_model::collections::SortedMap;
 use mcdns_report::{Objects, TooLarge, is_report_object};
 use serde_json::json;
@@ -16,7 +16,9 @@ use tokio::time::timeout;
 
 use crate::{
     ApiError,
-    host::{ApiPath, Host, REPORTS},
+    host::{ApiPath, Host},
+    join::objects::namespaced,
+    objects::{Object, view},
 };
 
 #[derive(Debug, Error)]
@@ -54,7 +56,7 @@ pub(crate) struct Store {
 
 impl Store {
     pub(crate) fn new(client: Client, namespace: &str, name: &str, limit: Duration) -> Self {
-        let api = Api::namespaced_with(client.clone(), namespace, &resource());
+        let api = namespaced(&client, REPORTS, namespace);
         Self {
             api,
             host: Host::new(client),
@@ -69,10 +71,10 @@ impl Store {
         let list = timeout(self.limit, self.api.list(&ListParams::default())).await.map_err(|_| WriteError::Timeout)?;
         let mut objects = Objects::new();
         self.versions.clear();
-        for DynamicObject { metadata, mut data, .. } in list.map_err(WriteError::List)?.items {
+        for DynamicObject { metadata, data, .. } in list.map_err(WriteError::List)?.items {
             let Some(name) = metadata.name.filter(|name| is_report_object(&self.name, name)) else { continue };
             self.versions.insert(name.clone(), metadata.resource_version);
-            objects.insert(name, SiteReportSpec::parse(data["spec"].take()));
+            objects.insert(name, view::<Object<SiteReportSpec>>(&data).spec);
         }
         Ok(objects)
     }
@@ -96,28 +98,23 @@ impl Store {
     /// Writes an object, and returns its new resource version.
     async fn send(&self, name: &str, spec: &SiteReportSpec) -> Result<Option<String>, WriteError> {
         let version = self.versions.get(name).and_then(Option::as_ref);
-        let mut object = json!({"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": name}, "spec": spec});
+        let object = |metadata| json!({"apiVersion": REPORTS.api_version, "kind": REPORTS.kind, "metadata": metadata, "spec": spec});
         let api_path = ApiPath::object(REPORTS, &self.namespace, name);
         let written = if let Some(version) = version {
             // `managedFields: [{}]` clears that field, which halves the metadata in every response and watch event.
-            object["metadata"] = json!({"name": name, "resourceVersion": version, "managedFields": [{}]});
-            self.host.replace(api_path, &object, self.limit).await
+            let metadata = json!({"name": name, "resourceVersion": version, "managedFields": [{}]});
+            self.host.replace(api_path, &object(metadata), self.limit).await
         } else {
-            self.host.create(api_path, &object, self.limit).await
+            self.host.create(api_path, &object(json!({"name": name})), self.limit).await
         };
         match written {
-            Ok(object) => Ok(object["metadata"]["resourceVersion"].as_str().map(str::to_owned)),
+            Ok(object) => Ok(view::<Object>(&object).metadata.resource_version),
             Err(ApiError::Conflict { .. }) => Err(WriteError::Changed),
             Err(ApiError::NotFound | ApiError::KindMissing { .. }) if version.is_some() => Err(WriteError::Changed),
             Err(ApiError::TimedOut { .. }) => Err(WriteError::Timeout),
             Err(error) => Err(WriteError::Write(error)),
         }
     }
-}
-
-fn resource() -> ApiResource {
-    let (group, version) = API_VERSION.split_once('/').unwrap_or_default();
-    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, KIND), PLURAL)
 }
 
 #[cfg(test)]

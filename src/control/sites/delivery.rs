@@ -8,7 +8,7 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_api::{heartbeat, site::HEARTBEAT_LEASE};
+use mcdns_api::{heartbeat, resources::LEASES, site::HEARTBEAT_LEASE};
 use mcdns_model::site::SiteName;
 use mcdns_publish::Leadership;
 use mcdns_report::{COPY_NAME, Version};
@@ -23,7 +23,7 @@ use tokio::{
 use super::Server;
 use crate::{
     ApiError,
-    host::{ApiPath, Host, LEASES},
+    host::{ApiPath, Host},
     report::{
         ReportChanges,
         store::{Store, WriteError},

@@ -3,10 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_api::{
-    Condition,
-    site::{PLURAL, Role},
-};
+use mcdns_api::{Condition, resources::SITES, site::Role};
 use mcdns_model::{
     collections::SortedMap,
     site::{Contact, SiteName},
@@ -22,11 +19,10 @@ use super::{
 };
 use crate::{
     ApiError,
-    host::{ApiPath, Host, POLICIES, Resource},
+    host::{ApiPath, Host},
     time,
 };
 
-const SITES: Resource = Resource { plural: PLURAL, ..POLICIES };
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after each write.
 const PAUSE: Duration = Duration::from_millis(20);

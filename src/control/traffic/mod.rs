@@ -12,7 +12,12 @@ pub(crate) mod wire;
 
 use std::{borrow::Cow, fmt, sync::Arc};
 
-use mcdns_api::{Condition, policy::LastValid};
+use mcdns_api::{
+    Condition,
+    policy::LastValid,
+    resources,
+    resources::{DRAINS, POLICIES},
+};
 use mcdns_engine::{Engine, RecordCondition, TrafficEvent, TrafficEventKind};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
@@ -23,11 +28,7 @@ use mcdns_model::{
 use mcdns_runtime::{SourceId, State};
 use serde_json::{Value, json};
 
-use crate::{
-    Notice, Regarding, Urgency,
-    desired::condition,
-    host::{self, DRAINS, POLICIES},
-};
+use crate::{Notice, Regarding, Urgency, desired::condition, objects::Object as StoredObject};
 
 /// A TrafficPolicy or a Drain in the host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -157,18 +158,17 @@ impl TrafficObject {
         name
     }
 
-    pub(crate) fn resource(&self) -> host::Resource {
+    pub(crate) fn resource(&self) -> resources::Resource {
         if matches!(self, Self::Policy(_)) { POLICIES } else { DRAINS }
     }
 
     fn kind(&self) -> &'static str {
-        if matches!(self, Self::Policy(_)) { "TrafficPolicy" } else { "Drain" }
+        self.resource().kind
     }
 
     pub(crate) fn regarding(&self, uid: Option<&str>) -> Regarding {
-        let host::Resource { group, version, .. } = self.resource();
         Regarding {
-            api_version: format!("{group}/{version}"),
+            api_version: self.resource().api_version.to_owned(),
             kind: self.kind().to_owned(),
             namespace: self.name().namespace.to_string(),
             name: self.name().name.to_string(),
@@ -242,11 +242,11 @@ impl TrafficStatus {
     /// Returns the status for the object as the host has it now, without timestamps. Returns `None` if the engine has
     /// not seen that version yet: a status computed from an older one could belong to a deleted object, or restart a
     /// drain.
-    pub(crate) fn for_stored(&self, object: &TrafficObject, stored: &Value) -> Option<Value> {
-        let metadata = &stored["metadata"];
-        let generation = metadata["generation"].as_i64();
+    pub(crate) fn for_stored(&self, object: &TrafficObject, stored: &StoredObject) -> Option<Value> {
+        let generation = stored.metadata.generation;
         let is_drain = matches!(object, TrafficObject::Drain(_));
-        let Some(report) = self.report.as_ref().filter(|one| one.object.uid.as_deref() == metadata["uid"].as_str())
+        let Some(report) =
+            self.report.as_ref().filter(|one| one.object.uid.as_deref() == stored.metadata.uid.as_deref())
         else {
             let message =
                 "the spec is invalid and no valid version is known, so it has no effect; see condition Accepted";
@@ -254,7 +254,7 @@ impl TrafficStatus {
             // This replica knows no valid spec, but others may. Keep a Drain's schedule for them. Drop a policy's
             // verdicts, which this replica cannot update.
             let mut status =
-                stored.get("status").filter(|one| is_drain && one.is_object()).cloned().unwrap_or_default();
+                Some(&stored.status).filter(|one| is_drain && one.is_object()).cloned().unwrap_or_default();
             let mut conditions = vec![self.refusal.clone()?, outcome];
             conditions.push(ready::ready(&conditions, generation));
             status["conditions"] = json!(conditions);
@@ -262,8 +262,8 @@ impl TrafficStatus {
         };
         let has_spec = self.is_refused() || report.object.object_generation == generation;
         // A schedule that cannot be read is replaced.
-        let schedule = wire::stored_schedule(&stored["status"]);
-        let has_schedule = schedule == report.schedule || schedule.is_none() && stored["status"]["phase"].is_string();
+        let schedule = wire::stored_schedule(&stored.status);
+        let has_schedule = schedule == report.schedule || schedule.is_none() && stored.status["phase"].is_string();
         (has_spec && has_schedule).then(|| self.render(report, generation))
     }
 

@@ -8,11 +8,12 @@
 
 use std::time::Duration;
 
-use mcdns_api::{Condition, Standing, StandingKey, StandingKind};
+use mcdns_api::{Condition, Standing, StandingKey, StandingKind, resources::CLUSTERS};
 use mcdns_model::{
     ClusterName, ConditionStatus, Unreadable,
     health::{Verdict, VerdictCondition},
 };
+use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -23,6 +24,16 @@ use super::{
     record::keep_transitions,
 };
 use crate::{Notice, host::ApiError, time};
+
+/// The fields of a KubeFedCluster's status that mcdns manages.
+#[derive(Serialize)]
+struct Status<'a> {
+    conditions: Vec<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    region: Option<&'a str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    zones: Vec<&'a str>,
+}
 
 impl Cluster {
     /// Stores a new verdict. Returns how urgent it is to write; `None` if there is nothing to write.
@@ -116,23 +127,18 @@ pub(super) async fn reconcile(shared: &Shared, cluster: &ClusterName) -> JobResu
 fn object(key: &StandingKey, verdict: &Verdict, others: Vec<Value>, before: Option<&Standing>) -> Value {
     let health = [condition("Ready", &verdict.ready), condition("Offline", &verdict.offline)];
     let conditions: Vec<Value> = health.into_iter().chain(others).collect();
-    let mut status = json!({"conditions": conditions});
     let kept = before.map(|existing| &existing.kept);
     let region = verdict.region.as_deref().or_else(|| kept.and_then(|kept| kept.region.as_deref()));
-    if let Some(region) = region {
-        status["region"] = json!(region);
-    }
+
     let kept = kept.filter(|kept| kept.region.is_none() || kept.region.as_deref() == region);
     let zones: Vec<&str> = match &verdict.availability_zones[..] {
         [] => kept.into_iter().flat_map(|kept| &kept.availability_zones).map(String::as_str).collect(),
         zones => zones.iter().map(|zone| &**zone).collect(),
     };
-    if !zones.is_empty() {
-        status["zones"] = json!(zones);
-    }
+    let status = Status { conditions, region, zones };
     json!({
-        "apiVersion": "core.kubefed.io/v1beta1",
-        "kind": "KubeFedCluster",
+        "apiVersion": CLUSTERS.api_version,
+        "kind": CLUSTERS.kind,
         "metadata": {"namespace": key.namespace, "name": key.name},
         "status": status,
     })

@@ -20,7 +20,7 @@ use super::{
     rate_limiter::Pace,
     record::{ENDPOINT_KINDS, endpoint_kind, reconcile_endpoint},
 };
-use crate::{desired::DiscoveredEndpoints, host::ApiError};
+use crate::{desired::DiscoveredEndpoints, host::ApiError, objects::Object};
 
 /// The delay before checking again whether a missing workload is deleted, or only in a member that is still unread.
 const UNTIL_READ: Duration = Duration::from_secs(10);
@@ -46,11 +46,11 @@ pub(super) async fn is_taken(shared: &Shared, key: &StandingKey) -> Result<bool,
         return Ok(false);
     }
     // An edit or a restore changes the field manager of an object that mcdns created, so check its label instead.
-    let object = match shared.host.read(api_path(key), shared.permit().await?).await {
+    let object: Object = match shared.host.read(api_path(key), shared.permit().await?).await {
         Err(ApiError::NotFound) => return Ok(false),
         object => object.inspect_err(|error| shared.report(key, error))?,
     };
-    Ok(object["metadata"]["labels"][REMOTE_RECORD_LABEL].is_null())
+    Ok(!object.metadata.labels.unwrap_or_default().contains_key(REMOTE_RECORD_LABEL))
 }
 
 /// Writes or deletes the DNSEndpoints with this name.
@@ -114,7 +114,7 @@ async fn try_amend(
     shared.rate_limiter.acquire(Pace::Burst).await;
     let published: DnsEndpoint = match shared.host.read(api_path(key), shared.limit()?).await {
         Err(ApiError::NotFound) => return Ok(None),
-        object => serde_json::from_value(object?).map_err(|error| ApiError::Garbage { message: error.to_string() })?,
+        object => object?,
     };
     let with_items =
         |items| DnsEndpoint { api_version: published.api_version.clone(), ..DnsEndpoint::new(metadata.clone(), items) };

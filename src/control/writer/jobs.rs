@@ -10,7 +10,11 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{Condition, Standing, StandingKey, StandingKind, standing};
+use mcdns_api::{
+    Condition, Standing, StandingKey, StandingKind,
+    resources::{CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, INGRESS_RECORDS, Resource, SERVICE_RECORDS},
+    standing,
+};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     check::{Finding, Reason, causes},
@@ -29,10 +33,7 @@ use super::{
 use crate::{
     Leadership, Notice, Recorder, Regarding,
     desired::DesiredState,
-    host::{
-        ApiError, ApiPath, CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Host, INGRESS_RECORDS, Resource,
-        SERVICE_RECORDS,
-    },
+    host::{ApiError, ApiPath, Host},
     traffic::TrafficObject,
 };
 
@@ -328,7 +329,7 @@ impl Shared {
     pub(super) async fn read(&self, key: &StandingKey) -> Result<(), ApiError> {
         let limit = self.permit().await?;
         self.state().cache.begin_request(key);
-        let existing = match self.host.read(api_path(key), limit).await {
+        let existing = match self.host.read::<Value>(api_path(key), limit).await {
             Ok(object) => Some(Standing::of(key.kind, &object)),
             Err(ApiError::NotFound) => None,
             Err(error) => return Err(error),

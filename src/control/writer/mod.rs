@@ -60,7 +60,10 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::{Condition, Standing, StandingChange, StandingKey, StandingKind};
+use mcdns_api::{
+    Condition, Standing, StandingChange, StandingKey, StandingKind,
+    resources::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
+};
 use mcdns_dns::Serial;
 use mcdns_model::{ClusterName, NamespacedName, RecordId, health::Verdict};
 use tokio::{
@@ -73,12 +76,7 @@ pub use self::{
     report::{TIMES, Times, WriterReport},
     webhook::KeptEndpoints,
 };
-use crate::{
-    Leadership, Notice, Recorder,
-    desired::DesiredState,
-    host::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
-    traffic::TrafficObject,
-};
+use crate::{Leadership, Notice, Recorder, desired::DesiredState, traffic::TrafficObject};
 
 /// Options of the writer.
 #[derive(Debug, Clone)]

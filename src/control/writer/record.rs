@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{DnsEndpoint, Standing, StandingKey, StandingKind};
+use mcdns_api::{
+    DnsEndpoint, Standing, StandingKey, StandingKind,
+    resources::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Resource},
+};
 use mcdns_model::{
     NamespacedName, RecordId, RecordKind, Requester,
     check::{Finding, Reason},
@@ -25,7 +28,8 @@ use super::{
 };
 use crate::{
     MANAGER, Notice, RecordObjects, Regarding,
-    host::{ApiError, ApiPath, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Resource},
+    host::{ApiError, ApiPath},
+    objects::{Conditions, Object, view},
     time,
 };
 
@@ -233,11 +237,8 @@ pub(super) fn keep_transitions(object: &mut Value, before: Option<&Standing>, ne
 
 /// Writes Events for conditions that have become bad.
 fn report_warnings(shared: &Shared, key: &StandingKey, objects: &RecordObjects, before: Option<&Standing>) {
-    let status = |condition: &str| {
-        let conditions = objects.record["status"]["conditions"].as_array().into_iter().flatten();
-        let mut conditions = conditions.into_iter().filter(|one| one["type"] == condition);
-        conditions.next().and_then(|one| one["status"].as_str())
-    };
+    let conditions = view::<Object<Value, Conditions>>(&objects.record).status.conditions;
+    let status = |kind: &str| conditions.iter().find(|one| one.kind == kind).map(|one| one.status.as_str());
     for warning in &objects.warnings {
         let mut kept = before.into_iter().flat_map(|existing| &existing.kept.conditions);
         let was = kept.find(|one| *one.kind == *warning.condition);
@@ -330,9 +331,9 @@ async fn remove(
 ) -> Result<(), ApiError> {
     let status = status_key(key);
     let record = ApiPath::object(resource(status.kind), &status.namespace, &status.name);
-    match shared.host.read(record, shared.permit().await?).await {
+    match shared.host.read::<Object>(record, shared.permit().await?).await {
         Err(ApiError::NotFound) => {}
-        Ok(record) if record["metadata"]["deletionTimestamp"].is_string() => {}
+        Ok(record) if record.is_being_deleted() => {}
         // The record does exist; the engine and the watch will see it soon.
         Ok(_) => return Ok(()),
         Err(error) => return Err(error),

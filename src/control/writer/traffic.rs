@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use mcdns_api::{Standing, StandingKind, standing::digest};
+use mcdns_api::{Condition, Standing, StandingKind, standing::digest};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -18,6 +19,7 @@ use super::{
 use crate::{
     Notice,
     host::{ApiError, ApiPath},
+    objects::{Object, view},
     traffic::TrafficObject,
 };
 
@@ -66,16 +68,17 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
     }
     let api_path = ApiPath::object(object.resource(), &object.name().namespace, &object.name().name).sub("status");
     // The read and the write share one turn of the rate limiter.
-    let mut stored = match shared.host.read(api_path, shared.permit().await?).await {
+    let mut stored: Value = match shared.host.read(api_path, shared.permit().await?).await {
         Err(ApiError::NotFound) => return nothing,
         stored => stored?,
     };
-    let Some(uid) = stored["metadata"]["uid"].as_str().map(str::to_owned) else {
+    let current: Object = view(&stored);
+    let Some(uid) = &current.metadata.uid else {
         return Err(ApiError::Garbage { message: "an object without uid".to_owned() });
     };
     let Some(desired) = shared.desired.traffic_status(object) else { return nothing };
-    let Some(status) = desired.for_stored(object, &stored) else { return Ok(JobResult::Later(UNTIL_WATCHED)) };
-    if digest(&stored["status"]) != digest(&status) {
+    let Some(status) = desired.for_stored(object, &current) else { return Ok(JobResult::Later(UNTIL_WATCHED)) };
+    if digest(&current.status) != digest(&status) {
         // `Standing::of` is only used to extract the UID and the conditions, so the kind of status does not matter.
         let before = Standing::of(StandingKind::DomainStatus, &stored);
         stored["status"] = status.clone();
@@ -89,25 +92,32 @@ async fn try_reconcile(shared: &Shared, object: &TrafficObject) -> Result<JobRes
             }
             Err(error) => return Err(error),
         }
-        if let Some(notice) = phase_notice(object, &before, &stored["status"]) {
+        if let Some(notice) = phase_notice(object, &before, &status) {
             shared.recorder.tell(notice);
         }
     }
     if desired.is_refused() {
         return Ok(JobResult::Later(RECHECK_REFUSED));
     }
-    shared.state().traffic.insert(object.clone(), status_digest(&uid, &status));
+    shared.state().traffic.insert(object.clone(), status_digest(uid, &status));
     Ok(JobResult::Done(COOLDOWN))
+}
+
+/// The part of a Drain's status that its Events follow.
+#[derive(Default, Deserialize)]
+struct DrainProgress {
+    phase: String,
+    conditions: Vec<Condition>,
 }
 
 /// Returns an Event if a Drain has entered a new phase. The previous phase is the `reason` of its `Drained` condition.
 fn phase_notice(object: &TrafficObject, before: &Standing, status: &Value) -> Option<Notice> {
-    let drained = status["conditions"].as_array()?.iter().find(|one| one["type"] == "Drained")?;
-    let phase = status["phase"].as_str().filter(|phase| drained["reason"] == *phase)?;
+    let DrainProgress { phase, conditions } = view(status);
+    let drained = conditions.into_iter().find(|one| one.kind == "Drained" && one.reason == phase)?;
     let is_new = !before.kept.conditions.iter().any(|one| one.kind == "Drained" && one.reason == phase);
-    let note = drained["message"].as_str().unwrap_or_default().to_owned();
-    let is_warning = matches!(phase, "Paused" | "Blocked");
-    is_new.then(|| Notice::transition(object.regarding(Some(&before.uid)), phase, note, is_warning))
+
+    let is_warning = matches!(phase.as_str(), "Paused" | "Blocked");
+    is_new.then(|| Notice::transition(object.regarding(Some(&before.uid)), &phase, drained.message, is_warning))
 }
 
 /// The digest of one object's status, without the times of its conditions.

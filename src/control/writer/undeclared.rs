@@ -7,6 +7,7 @@
 use std::{collections::HashMap, time::Duration};
 
 use mcdns_api::{StandingKey, StandingKind};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -79,7 +80,7 @@ pub(super) async fn probe(shared: &Shared) -> JobResult {
     };
     if let Some(key) = domain
         && let Ok(limit) = shared.permit().await
-        && shared.host.read(api_path(&key).sub("status"), limit).await.is_ok()
+        && shared.host.read::<IgnoredAny>(api_path(&key).sub("status"), limit).await.is_ok()
     {
         let mut state = shared.state();
         state.no_domain_status = None;

@@ -19,7 +19,11 @@ use super::{
     jobs::{JobResult, Shared, api_path, label, resource},
     record::{ENDPOINT_KINDS, endpoint_key, endpoint_kind, is_of_unknown_hold, is_owned, record_of, status_key},
 };
-use crate::{MANAGER, Notice, Regarding, host::ApiError};
+use crate::{
+    MANAGER, Notice, Regarding,
+    host::ApiError,
+    objects::{Object, view},
+};
 
 /// The delay before objects that cannot be deleted yet are checked again.
 const RECHECK_DELAY: Duration = Duration::from_mins(1);
@@ -63,7 +67,7 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
     let mut token = String::new();
     loop {
         let page = shared.host.list(resource(kind), &token, shared.permit().await?).await?;
-        for object in page["items"].as_array().into_iter().flatten() {
+        for object in &page.items {
             let Some((key, record, existing)) = leftover(kind, object, &shared.options.system_namespace) else {
                 continue;
             };
@@ -80,8 +84,8 @@ async fn remove_all(shared: &Shared, kind: StandingKind) -> Result<bool, ApiErro
                 }
             }
         }
-        match page["metadata"]["continue"].as_str() {
-            Some(next) if !next.is_empty() => next.clone_into(&mut token),
+        match page.metadata.continue_ {
+            Some(next) if !next.is_empty() => token = next,
             _ => return Ok(has_remaining),
         }
     }
@@ -101,12 +105,12 @@ fn keep_updated(shared: &Shared, key: StandingKey, existing: Standing) {
 /// If mcdns was the last to write this DNSEndpoint, returns its key, its record (`None` for a discovered workload) and
 /// its summary for the cache.
 fn leftover(kind: StandingKind, object: &Value, system: &str) -> Option<(StandingKey, Option<RecordId>, Standing)> {
-    let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default().to_owned();
-    let key = StandingKey { kind, namespace: text("namespace"), name: text("name") };
+    let stored: Object = view(object);
+    let key = StandingKey { kind, namespace: stored.namespace().to_owned(), name: stored.name().to_owned() };
     let (record, existing) = (record_of(&key), Standing::of(kind, object));
-    let is_terminating = object["metadata"]["deletionTimestamp"].is_string();
+
     let is_owned = record.as_ref().map_or(discovered::name_of(&key, system).is_some(), |one| is_owned(&existing, one));
-    let is_leftover = is_owned && existing.manager.as_deref() == Some(MANAGER) && !is_terminating;
+    let is_leftover = is_owned && existing.manager.as_deref() == Some(MANAGER) && !stored.is_being_deleted();
     is_leftover.then_some((key, record, existing))
 }
 

@@ -13,14 +13,16 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use kube::Client;
-use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
+use mcdns_api::{EndpointItem, Metadata, resources::ENDPOINTS};
 use mcdns_model::check::causes;
 use serde::Serialize;
+use serde_json::json;
 use tokio::sync::watch;
 
 use crate::{
     Leadership,
-    host::{ApiError, ApiPath, ENDPOINTS, Host},
+    host::{ApiError, ApiPath, Host},
+    objects::Object,
 };
 
 /// Objects that are written concurrently.
@@ -85,22 +87,20 @@ impl KeptEndpoints {
     }
 
     async fn put(&self, name: &str, items: Vec<impl Serialize>) -> Result<(), ApiError> {
-        let metadata = Metadata::named(&self.namespace, name);
-        let object = serde_json::to_value(DnsEndpoint::new(metadata, Vec::new()));
-        let mut object = object.map_err(|error| ApiError::Invalid { message: error.to_string() })?;
-        object["spec"]["endpoints"] = serde_json::json!(items);
-        object["metadata"]["labels"] = serde_json::json!({ LABEL: "true" });
+        let labels = [(LABEL.to_owned(), "true".to_owned())].into();
+        let metadata = Metadata { labels, ..Metadata::named(&self.namespace, name) };
+        let object = json!({
+            "apiVersion": ENDPOINTS.api_version, "kind": ENDPOINTS.kind, "metadata": metadata, "spec": {"endpoints": items},
+        });
         self.host.apply(self.api_path(name), &object, self.limit()?).await.map(drop)
     }
 
     async fn remove(&self, name: &str) -> Result<(), ApiError> {
-        let stored = match self.host.read(self.api_path(name), self.limit()?).await {
+        let stored: Object = match self.host.read(self.api_path(name), self.limit()?).await {
             Err(ApiError::NotFound) => return Ok(()),
             stored => stored?,
         };
-        let text = |key: &str| stored["metadata"][key].as_str().unwrap_or_default().to_owned();
-        let (uid, version) = (text("uid"), text("resourceVersion"));
-        match self.host.delete(self.api_path(name), &uid, &version, self.limit()?).await {
+        match self.host.delete(self.api_path(name), stored.uid(), stored.resource_version(), self.limit()?).await {
             Err(ApiError::NotFound) => Ok(()),
             deleted => deleted.map(drop),
         }

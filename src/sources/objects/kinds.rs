@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_api::StandingKind;
+use mcdns_api::{StandingKind, resources};
 use mcdns_model::{
     EndpointFamily, LabelSelector, ObjectKey, ResourceKind, Scope, check::suggestion, collections::CollectBTree as _,
     discovery::DiscoveryOptions,
@@ -24,12 +24,12 @@ use super::{
     wire,
 };
 
-const DNS: &str = "multiclusterdns.kubefed.io";
-const DNS_VERSIONS: &[&str] = &["multiclusterdns.kubefed.io/v1alpha1"];
-const TRAFFIC: &str = "mcdns.io";
+const DNS: &str = resources::DOMAINS.group;
+const DNS_VERSIONS: &[&str] = &[resources::DOMAINS.api_version];
+const TRAFFIC: &str = resources::POLICIES.group;
 const TRAFFIC_VERSIONS: &[&str] = &[mcdns_api::traffic::API_VERSION];
-const CORE_VERSIONS: &[&str] = &["core.kubefed.io/v1beta1", "core.kubefed.io/v1alpha1"];
-const TYPES_VERSIONS: &[&str] = &["types.kubefed.io/v1beta1", "types.kubefed.io/v1alpha1"];
+const CORE_VERSIONS: &[&str] = &[resources::CLUSTERS.api_version, "core.kubefed.io/v1alpha1"];
+const TYPES_VERSIONS: &[&str] = &[resources::FEDERATED_SERVICES.api_version, "types.kubefed.io/v1alpha1"];
 pub(super) const SLICE_VERSIONS: &[&str] = &["discovery.k8s.io/v1", "discovery.k8s.io/v1beta1"];
 pub(super) const INGRESS_VERSIONS: &[&str] =
     &["networking.k8s.io/v1", "networking.k8s.io/v1beta1", "extensions/v1beta1"];
@@ -43,7 +43,7 @@ pub static RESOURCES: &[ResourceType] = &[
         written: Some(StandingKind::DomainAnnotations),
         install_help: INSTALL,
         auxiliary: Some(auxiliary::DOMAIN_RULES),
-        ..row(ResourceKind::Domain, "domains", DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
+        ..row(ResourceKind::Domain, resources::DOMAINS.plural, DNS_VERSIONS, kubefed::domain, shapes::DOMAIN)
     },
     ResourceType {
         location: Location::SystemNamespace,
@@ -51,7 +51,7 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::SystemNamespace,
         written: Some(StandingKind::ClusterStatus),
         install_help: INSTALL,
-        ..row(ResourceKind::Cluster, "kubefedclusters", CORE_VERSIONS, kubefed::cluster, shapes::CLUSTER)
+        ..row(ResourceKind::Cluster, resources::CLUSTERS.plural, CORE_VERSIONS, kubefed::cluster, shapes::CLUSTER)
     },
     ResourceType {
         role: Role::RequiredNames,
@@ -60,7 +60,7 @@ pub static RESOURCES: &[ResourceType] = &[
         auxiliary: Some(auxiliary::SERVICE_POOLS),
         ..row(
             ResourceKind::ServiceRecord,
-            "servicednsrecords",
+            resources::SERVICE_RECORDS.plural,
             DNS_VERSIONS,
             kubefed::service_record,
             shapes::SERVICE_RECORD,
@@ -73,7 +73,7 @@ pub static RESOURCES: &[ResourceType] = &[
         auxiliary: Some(auxiliary::INGRESS_POOLS),
         ..row(
             ResourceKind::IngressRecord,
-            "ingressdnsrecords",
+            resources::INGRESS_RECORDS.plural,
             DNS_VERSIONS,
             kubefed::ingress_record,
             shapes::INGRESS_RECORD,
@@ -86,7 +86,7 @@ pub static RESOURCES: &[ResourceType] = &[
         install_help: INSTALL,
         ..row(
             ResourceKind::DnsEndpoint(EndpointFamily::KubeFed),
-            "dnsendpoints",
+            resources::ENDPOINTS.plural,
             DNS_VERSIONS,
             kubefed::dns_endpoint,
             shapes::DNS_ENDPOINT,
@@ -100,7 +100,7 @@ pub static RESOURCES: &[ResourceType] = &[
         install_help: Some("install the CRD of external-dns, or leave the group out"),
         ..row(
             ResourceKind::DnsEndpoint(EndpointFamily::ExternalDns),
-            "dnsendpoints",
+            resources::ENDPOINTS.plural,
             &["externaldns.k8s.io/v1alpha1"],
             kubefed::dns_endpoint,
             shapes::DNS_ENDPOINT,
@@ -112,7 +112,7 @@ pub static RESOURCES: &[ResourceType] = &[
         read_while_terminating: true,
         ..row(
             ResourceKind::ServicePlacement,
-            "federatedservices",
+            resources::FEDERATED_SERVICES.plural,
             TYPES_VERSIONS,
             kubefed::placement,
             shapes::FEDERATED,
@@ -122,7 +122,7 @@ pub static RESOURCES: &[ResourceType] = &[
         read_while_terminating: true,
         ..row(
             ResourceKind::IngressPlacement,
-            "federatedingresses",
+            resources::FEDERATED_INGRESSES.plural,
             TYPES_VERSIONS,
             kubefed::placement,
             shapes::FEDERATED,
@@ -134,7 +134,7 @@ pub static RESOURCES: &[ResourceType] = &[
         listing: Listing::Never,
         ..row(
             ResourceKind::ServiceStatus,
-            "federatedservicestatuses",
+            resources::FEDERATED_STATUSES.plural,
             CORE_VERSIONS,
             kubefed::service_status,
             shapes::SERVICE_STATUS,
@@ -142,12 +142,12 @@ pub static RESOURCES: &[ResourceType] = &[
     },
     ResourceType {
         auxiliary: Some(auxiliary::POLICY_STATUS),
-        ..traffic_row(ResourceKind::TrafficPolicy, "trafficpolicies", traffic::policy, shapes::TRAFFIC_POLICY)
+        ..traffic_row(ResourceKind::TrafficPolicy, resources::POLICIES.plural, traffic::policy, shapes::TRAFFIC_POLICY)
     },
     ResourceType {
         listing: Listing::SystemNamespace,
         auxiliary: Some(auxiliary::DRAIN_STATUS),
-        ..traffic_row(ResourceKind::Drain, "drains", traffic::drain, shapes::DRAIN)
+        ..traffic_row(ResourceKind::Drain, resources::DRAINS.plural, traffic::drain, shapes::DRAIN)
     },
     ResourceType {
         location: Location::Member,

@@ -205,7 +205,7 @@ impl SelfCheck {
 pub(super) async fn advised_addresses(host: &kube::Client, system_namespace: &str) -> Option<BTreeSet<IpAddr>> {
     // The chart gives the Service the name of the ConfigMap with the settings.
     let maps = mcdns_control::join::settings_maps(host, system_namespace).await.ok()?;
-    let metadata = &maps.iter().find(|map| map.data["data"]["settings.yaml"].is_string())?.metadata;
+    let metadata = &maps.iter().find(|map| mcdns_control::join::settings_text(map).is_some())?.metadata;
     let name = mcdns_model::NamespacedName::new(metadata.namespace.as_ref()?, metadata.name.as_ref()?);
     let service = DnsService::read(host, &name, dns_client::system_resolver()).await;
     service.addresses().map(advertise::addresses_to_advertise)
