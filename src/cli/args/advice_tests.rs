@@ -22,7 +22,7 @@ fn sources(directory: &Path) -> Vec<(String, String)> {
             let text = fs::read_to_string(&path).expect("source code");
             let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
             let lines = product.lines().map(str::trim_start).filter(|line| !line.starts_with("//"));
-            let code = lines.map(|line| line.strip_suffix('\\').unwrap_or(line)).collect();
+            let code = lines.collect::<Vec<_>>().join("\n").replace("\\\n", "").replace("(\n", "(");
             found.push((path.display().to_string(), code));
         }
     }
