@@ -31,7 +31,7 @@ pub(crate) fn run_with_new_seed(workspace_root: &Path) -> Result<Results> {
 /// Runs the main simulations at ten times the full scale.
 pub(crate) fn run_long_simulations(workspace_root: &Path) -> Result<Results> {
     let variables = [(SCALE, "1000")];
-    let selection = ["-p", "mcdns-authority", "-p", "mcdns-runtime", "--lib", "--test", "simulation"];
+    let selection = ["-p", "mcdns-dynamic-zones", "-p", "mcdns-runtime", "--lib", "--test", "simulation"];
     let mut binaries = suite::build(workspace_root, Profile::Optimised, &selection)?;
     for binary in &mut binaries {
         binary.args(LONG_SIMULATIONS).envs(variables);

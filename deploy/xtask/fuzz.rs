@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Packages that have targets.
-const PACKAGES: [&str; 4] = ["mcdns-answer", "mcdns-authority", "mcdns-serve", "mcdns-state"];
+const PACKAGES: [&str; 4] = ["mcdns-zone", "mcdns-dynamic-zones", "mcdns-serve", "mcdns-state"];
 /// The test binaries whose module `fuzz` has the targets.
 const PROGRAMS: [&str; 2] = ["integration", "peers"];
 /// The Cargo profile; see the workspace's manifest.
@@ -262,9 +262,9 @@ mod tests {
 
     #[test]
     fn targets_are_parsed_from_the_output_of_bolero() {
-        let line = r#"{"__bolero_target":"v0.5.0","exe":"/x","work_dir":"/w","package_name":"mcdns-answer","is_harnessed":true,"test_name":"a::b"}"#;
+        let line = r#"{"__bolero_target":"v0.5.0","exe":"/x","work_dir":"/w","package_name":"mcdns-zone","is_harnessed":true,"test_name":"a::b"}"#;
         let target = parse_target(line, Path::new("/x")).expect("a target");
-        assert_eq!((target.name().as_str(), target.directory().as_str()), ("mcdns-answer::a::b", "src/answer"));
+        assert_eq!((target.name().as_str(), target.directory().as_str()), ("mcdns-zone::a::b", "src/zone"));
         assert_eq!(parse_target("running 3 tests", Path::new("/x")), None);
         let message = r#"{"reason":"compiler-artifact","target":{"name":"integration"},"executable":"/x"}"#;
         assert_eq!(program(message), Some("/x".into()));

@@ -10,9 +10,9 @@ use hickory_proto::{
     rr,
     serialize::binary::{BinEncodable, BinEncoder, NameEncoding},
 };
-use mcdns_answer::Snapshot;
 use mcdns_dns::{OwnerName, RecordType, Ttl, display_rdata};
 use mcdns_serve::{Answer, Client, Condition, Policy, Responder, Transport};
+use mcdns_zone::Snapshot;
 
 use super::explain::Answered;
 
@@ -123,13 +123,13 @@ mod tests {
 
     use super::*;
 
-    struct Federation(Engine, mcdns_catalog::Catalog);
+    struct Federation(Engine, mcdns_runtime::catalog::Catalog);
 
     impl Federation {
         fn new(options: Options, incomplete: bool) -> Self {
             Self(
                 Engine::new(Setup { options, ..Setup::default() }),
-                mcdns_catalog::Catalog::new(Arc::default(), incomplete),
+                mcdns_runtime::catalog::Catalog::new(Arc::default(), incomplete),
             )
         }
 

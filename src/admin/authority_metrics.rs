@@ -1,8 +1,8 @@
 //! Metrics of dynamic updates and DNSSEC. Their zones come from the settings and from signed master files.
 
-use mcdns_answer::{Snapshot, Zone};
-use mcdns_authority::{Authority, DynamicZone, Phase};
+use mcdns_dynamic_zones::{Authority, DynamicZone, Phase};
 use mcdns_serve::rcode_name;
+use mcdns_zone::{Snapshot, Zone};
 
 use super::families::Families;
 

@@ -3,7 +3,6 @@
 use std::{iter::successors, net::IpAddr, sync::Arc};
 
 use axum::http::StatusCode;
-use mcdns_answer::{Snapshot, clients::ClientMap};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
 use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
@@ -14,6 +13,7 @@ use mcdns_model::{
 use mcdns_runtime::{SourceId, State};
 use mcdns_serve::Condition;
 use mcdns_state::Change;
+use mcdns_zone::{Snapshot, clients::ClientMap};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -72,8 +72,8 @@ use std::{
 
 use axum::http::StatusCode;
 use futures::future::BoxFuture;
-use mcdns_authority::Authority;
 use mcdns_control::delegate::Delegate;
+use mcdns_dynamic_zones::Authority;
 use mcdns_publish::{Destination, PublisherViews};
 use mcdns_runtime::{Commit, OpenState, RuntimeHandle, State, Subscriber, faults};
 use mcdns_serve::{CertificateFiles, Server};

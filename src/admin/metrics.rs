@@ -4,8 +4,8 @@
 //! read when metrics are requested; they register a function with [`Metrics::add`]. Labels are bounded: transport,
 //! zone, RCODE, severity. Never owner names or error texts.
 
-use mcdns_answer::Snapshot;
 use mcdns_runtime::Status;
+use mcdns_zone::Snapshot;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge, Registry, Result, TextEncoder};
 
 use crate::Families;

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
-use mcdns_authority::ActionError;
+use mcdns_dynamic_zones::ActionError;
 use mcdns_engine::{HoldSummary, ReleasePreview, ReleasedName};
 use mcdns_model::{check::OneLine, stored};
 use mcdns_plan::HeldChanges;

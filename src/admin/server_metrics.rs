@@ -1,11 +1,11 @@
 //! Metrics of the DNS server.
 
-use mcdns_answer::Snapshot;
 use mcdns_model::collections::SortedMap;
 use mcdns_serve::{
     Counters, LATENCY_BOUNDS, PoolTotals, RCODES, SIZE_BOUNDS, TapTotals, Totals, Transport, TransportTotals,
     ZoneOutcome, ZoneTotals, rcode_name,
 };
+use mcdns_zone::Snapshot;
 
 use super::families::{Buckets, Families};
 
@@ -118,10 +118,10 @@ fn collect_taps(totals: TapTotals, families: &mut Families) {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_answer::{Patch, ZonePatch};
     use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
     use mcdns_model::traffic::{AnswerPool, Selection, Stage, SteeredName};
     use mcdns_serve::{Answer, Client, Policy, Reply, Responder};
+    use mcdns_zone::{Patch, ZonePatch};
     use prometheus::TextEncoder;
 
     use super::*;

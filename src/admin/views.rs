@@ -6,13 +6,13 @@
 use std::net::IpAddr;
 
 use axum::http::StatusCode;
-use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, ServedView, Update};
 use mcdns_model::{
     check::{OneLine, suggestion},
     view::{AddressRange, View},
 };
+use mcdns_zone::Snapshot;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use mcdns_answer::clients::{ClientNetwork, Coordinates};
 use mcdns_model::{collections::SortedSet, level_label};
+use mcdns_zone::clients::{ClientNetwork, Coordinates};
 
 use super::{
     field::Field,

@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_answer::clients::stable_hash;
 use mcdns_dns::Ttl;
 use mcdns_engine::EmptyLevels;
 use mcdns_model::{LabelOperator, LabelRequirement, LabelSelector, collections::CollectBTree as _, view::definitions};
+use mcdns_zone::clients::stable_hash;
 
 use super::{Grant, Settings, ZoneSettings};
 

@@ -62,7 +62,6 @@ use std::{
 
 use field::{Field, Location};
 use layers::{LAME_DUCK_VARIABLE, Layers, Row, flag};
-use mcdns_answer::clients::ClientOptions;
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_engine::{EmptyLevels, FAILOVER_TTL, Options, Setup, StatusEntries, TrafficOptions};
 use mcdns_model::{
@@ -75,6 +74,7 @@ use mcdns_model::{
 };
 use mcdns_serve::{Condition, Key, KeyRing, LineFormat, Listener, Policy, TransferLimits, ZonePolicy};
 use mcdns_state::HistoryLimits;
+use mcdns_zone::clients::ClientOptions;
 use parse::ParseError;
 use schema::Document;
 use thiserror::Error;

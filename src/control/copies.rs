@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use kube::core::{DynamicObject, ObjectMeta, TypeMeta};
-use mcdns_api::resources;
+use mcdns_crds::resources;
 use mcdns_model::{
     EndpointEntry, EndpointFamily, ObjectKey, Resource, ResourceKind,
     check::causes,

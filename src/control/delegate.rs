@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_api::resources::{
+use mcdns_crds::resources::{
     ACCESS_REVIEWS, CLUSTERS, DOMAINS, DRAINS, OWN_ACCESS_REVIEWS, Resource, SECRETS, SERVICE_RECORDS, TOKEN_REVIEWS,
 };
 use mcdns_model::{

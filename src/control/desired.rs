@@ -9,7 +9,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use mcdns_api::{
+use mcdns_crds::{
     ClusterDns, Condition, DnsEndpoint, EndpointItem, IngressDnsRecord, IngressDnsRecordSpec, IngressDnsRecordStatus,
     List, LoadBalancerIngress, LoadBalancerStatus, Metadata, OwnerReference, ServiceDnsRecord, ServiceDnsRecordSpec,
     ServiceDnsRecordStatus,
@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Version of the API group that records and DNSEndpoints belong to.
-const API_VERSION: &str = mcdns_api::dns::API_VERSION;
+const API_VERSION: &str = mcdns_crds::dns::API_VERSION;
 
 /// An object that the host cluster should contain.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

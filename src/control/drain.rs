@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::Client;
-use mcdns_api::{Condition, Metadata, policy::LastValid, resources::DRAINS};
+use mcdns_crds::{Condition, Metadata, policy::LastValid, resources::DRAINS};
 use mcdns_model::{
     check::{HasHelp, Help, OneLine, causes},
     traffic::{Drain, DrainStatus},

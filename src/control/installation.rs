@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use kube::Client;
-use mcdns_api::{
+use mcdns_crds::{
     crd,
     resources::{CRDS, DEPLOYMENTS, DOMAINS, PODS, Resource, STATEFUL_SETS},
 };

@@ -68,5 +68,5 @@ pub(crate) use desired::{member_conditions, refuse_domain};
 pub use events::{EventCounts, Notice, Recorder, Regarding, recorder};
 pub use host::ApiError;
 pub use lease::{Leadership, LeaseHandle, LeaseOptions, Stage};
-pub use mcdns_api::FIELD_MANAGER as MANAGER;
+pub use mcdns_crds::FIELD_MANAGER as MANAGER;
 pub use writer::{Urgency, WriterHandle, WriterOptions, WriterReport};

@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use futures::future::{BoxFuture, join_all};
 use kube::{Client, core::DynamicObject};
-use mcdns_api::resources::{CLUSTERS, EVENTS};
+use mcdns_crds::resources::{CLUSTERS, EVENTS};
 use mcdns_model::{
     ClusterName, Scope, WorkloadRef,
     check::{Severity, causes},

@@ -13,7 +13,7 @@
 //! verdict, and `findings.accept` does not apply to it. If it blocks a whole kind of object, the list also has a
 //! `source-stale` warning.
 
-use mcdns_api::resources;
+use mcdns_crds::resources;
 use mcdns_model::{
     EndpointFamily, ObjectKey, ObjectRef, ResourceKind, Scope,
     check::{EventRule, Finding, FindingCode, Severity},

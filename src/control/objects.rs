@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
 use kube::core::{DynamicObject, ListMeta, ObjectMeta};
-use mcdns_api::{Condition, federation::SecretReference};
+use mcdns_crds::{Condition, federation::SecretReference};
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 

@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kube::Client;
-use mcdns_api::{
+use mcdns_crds::{
     resources::{CLUSTERS, DRAINS, Resource, SITES},
     site::{Role, SiteSpec},
 };

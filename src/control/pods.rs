@@ -39,7 +39,7 @@ pub(crate) struct Port {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct PodStatus {
     pub(crate) phase: String,
-    pub(crate) conditions: Vec<mcdns_api::Condition>,
+    pub(crate) conditions: Vec<mcdns_crds::Condition>,
     pub(crate) init_container_statuses: Vec<ContainerStatus>,
     pub(crate) container_statuses: Vec<ContainerStatus>,
 }

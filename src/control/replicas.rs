@@ -5,7 +5,7 @@ use std::{pin::pin, time::Duration};
 use futures::future::{Either, select};
 use k8s_openapi::api::{authentication::v1::SelfSubjectReview, core};
 use kube::{Api, Client, api::PostParams, client::UpgradeConnectionError};
-use mcdns_api::resources::{LEASES, PODS, Resource};
+use mcdns_crds::resources::{LEASES, PODS, Resource};
 use mcdns_model::{
     check::{HasHelp, Help, OneLine},
     collections::StableSort as _,

@@ -17,16 +17,19 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::report::{KIND, SiteReportSpec};
 use mcdns_config::Settings;
+use mcdns_crds::report::{KIND, SiteReportSpec};
 use mcdns_model::report::SiteReport;
 use mcdns_publish::Leadership;
-use mcdns_report::{Encoded, Planner};
 use mcdns_runtime::{
     Change, ChangedItems, Commit, Input, RuntimeHandle, SourceEvent, SourceId, State, Subscriber, error_chain, now,
     sleep_until,
 };
-use mcdns_sites::{SiteEvent, operations::Event};
+use mcdns_sites::{
+    SiteEvent,
+    operations::Event,
+    report::{Encoded, Planner},
+};
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,

@@ -27,11 +27,11 @@ use std::{
 
 use futures::{StreamExt, stream};
 use kube::Client;
-use mcdns_api::{
+use mcdns_backoff::Backoff;
+use mcdns_crds::{
     MemberToken,
     resources::{CLUSTERS, SECRETS, SERVICE_ACCOUNTS},
 };
-use mcdns_backoff::Backoff;
 use mcdns_model::{
     ClusterName, Timestamp,
     check::{Finding, Reason, causes},

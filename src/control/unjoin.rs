@@ -16,7 +16,7 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams},
 };
-use mcdns_api::{
+use mcdns_crds::{
     ClusterDns,
     resources::{
         CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, INGRESS_RECORDS, NAMESPACES, ROLE_BINDINGS, ROLES, SECRETS,

@@ -5,8 +5,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_answer::Levels;
 use mcdns_dns::OwnerName;
+use mcdns_zone::Levels;
 
 /// Names of the levels of one service record. Names that would be too long are left out.
 pub(crate) struct LevelNames<'a> {

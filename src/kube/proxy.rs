@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use http::Uri;
 use kube::Config;
-use mcdns_api::has_valid_port;
+use mcdns_crds::has_valid_port;
 use mcdns_model::proxy::{Proxy, select};
 
 /// Sets the proxy that the environment names for the server, unless the settings have one of their own.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, mem::replace, sync::Arc};
 
 use mcdns_engine::SharedHolds;
 use mcdns_model::{ObjectKey, collections::SortedSet, holders::NameHolders, site::StatementKey};
-use mcdns_report::Planner;
+use mcdns_sites::report::Planner;
 
 use crate::{State, commit::Commit, state::Input};
 

@@ -11,8 +11,10 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
     site::{Links, SiteName},
 };
-use mcdns_report::{Objects, Version};
-use mcdns_sites::{Roster, SavedRoster};
+use mcdns_sites::{
+    Roster, SavedRoster,
+    report::{Objects, Version},
+};
 use mcdns_state::{Change, History, HistoryLimits, Recovered, StateDirectory, StateError, StateWarning};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -50,7 +52,7 @@ pub type OpenState = (Arc<StateDirectory>, Recovered);
 pub fn open_state(settings: &Settings) -> Result<Option<OpenState>, StateError> {
     let Some(path) = &settings.state_dir.value else { return Ok(None) };
     let (state, recovered, warnings) = StateDirectory::recover(path, settings.history.value)?;
-    warnings.iter().for_each(mcdns_catalog::log_ignored);
+    warnings.iter().for_each(crate::catalog::log_ignored);
     Ok(Some((Arc::new(state), recovered)))
 }
 
@@ -66,7 +68,7 @@ pub fn saved_report(state: Option<&OpenState>) -> Objects {
 /// Returns the links and the reports of other sites in a state directory.
 pub fn saved_sites(state: Option<&OpenState>) -> (Links, SortedMap<SiteName, Objects>) {
     let Some((_, Recovered { notes, .. })) = state else { return Default::default() };
-    let roster: SavedRoster = mcdns_catalog::read_note(notes, SITES_NOTE).unwrap_or_default();
+    let roster: SavedRoster = crate::catalog::read_note(notes, SITES_NOTE).unwrap_or_default();
     (roster.links, saved_site_reports(notes))
 }
 

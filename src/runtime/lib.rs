@@ -16,6 +16,7 @@
 //! state would be wasted work.
 
 mod agent;
+pub mod catalog;
 mod clock;
 mod commit;
 mod event_loop;
@@ -48,13 +49,13 @@ pub use event_loop::Runtime;
 pub use handle::{Inbox, RuntimeHandle};
 
 pub use agent::run_agent;
+pub use catalog::Note;
 pub use commit::{Commit, Subscriber};
 pub use event_loop::Components;
 pub use exchange::{ChangedItems, HoldsExchange};
 pub use gaps::{Action, Gap};
 pub use journal::{OpenState, open_state, saved_report, saved_sites};
 pub use log::ChangeLog;
-pub use mcdns_catalog::Note;
 pub use overlay::Overlay;
 pub use problem_log::ProblemLog;
 pub use problem_log::log_findings;

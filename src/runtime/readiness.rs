@@ -1,8 +1,8 @@
 //! Whether a server is ready, for `/readyz` and `mcdns status`.
 
-use mcdns_answer::Snapshot;
 use mcdns_model::check::{Finding, Reason};
 use mcdns_serve::Condition;
+use mcdns_zone::Snapshot;
 
 use crate::{Status, faults, plural};
 

@@ -202,7 +202,7 @@ impl Reports {
             // anyway.
             if is_copy && version == known { (known, version) } else { (version, known) }
         };
-        newest.site.as_ref().and_then(|_| mcdns_report::merged(&newest, &other)).unwrap_or(newest)
+        newest.site.as_ref().and_then(|_| mcdns_sites::report::merged(&newest, &other)).unwrap_or(newest)
     }
 
     /// Stores the report. The leader wrote it from its local data, so that data gets the report's date. At a linked

@@ -6,11 +6,6 @@
 use std::{future::pending, sync::Arc, time::Instant};
 
 use futures::future::BoxFuture;
-use mcdns_answer::{
-    AuthoritativeZone, OtherZone, ZoneSigner,
-    assembly::ZoneContents,
-    clients::{ClientOptions, GeoTable},
-};
 use mcdns_config::Settings;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{DynamicRecords, HoldSummary, Options};
@@ -20,6 +15,11 @@ use mcdns_model::{
     report::Lists,
     traffic::{Probe, ProbeFlags, ProbeResult},
     zone_serial::PublishedSerial,
+};
+use mcdns_zone::{
+    AuthoritativeZone, OtherZone, ZoneSigner,
+    assembly::ZoneContents,
+    clients::{ClientOptions, GeoTable},
 };
 use tokio::sync::{mpsc, watch};
 
@@ -110,7 +110,7 @@ pub enum Change {
     Lists(Lists),
     /// A new version of the site's report, in which the leader shares what it has read from the clusters. It takes
     /// effect together with the objects that follow it.
-    Report(mcdns_report::Version),
+    Report(mcdns_sites::report::Version),
     /// An input about linked sites. It takes effect together with the objects that follow it.
     Site(mcdns_sites::SiteEvent),
     /// Host names of load balancers whose first look-up has failed. Once a source has sent this, even without names, a

@@ -21,11 +21,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::{
-    PatchError,
-    clients::{ClientMap, ClientOptions, GeoTable},
-};
-use mcdns_catalog::Catalog;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, Update};
 use mcdns_model::{
@@ -38,11 +33,17 @@ use mcdns_model::{
 };
 use mcdns_sites::Sites;
 use mcdns_state::{History, StateError};
+use mcdns_zone::{
+    PatchError,
+    clients::{ClientMap, ClientOptions, GeoTable},
+};
 
 pub use self::setup::Setup;
 use self::{gaps::AddressWait, publisher_holds::WrittenZones};
 use crate::{
-    Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus, error_chain, faults,
+    Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus,
+    catalog::Catalog,
+    error_chain, faults,
     gaps::{Action, Gap, Permissions},
     journal::{Journal, LISTS_NOTE},
     reports::{DiscoveryHold, Reports},

@@ -8,8 +8,8 @@
 mod packed;
 mod written;
 
-use mcdns_answer::{EncodedRrset, QueryName, RecordRef, Window};
 use mcdns_dns::{RecordType, Ttl};
+use mcdns_zone::{EncodedRrset, QueryName, RecordRef, Window};
 
 use crate::{
     edns::ReplyOptions,

@@ -2,8 +2,8 @@
 //!
 //! A *plain* query has one question and no EDNS options. Such queries have a faster parser than other messages.
 
-use mcdns_answer::QueryName;
 use mcdns_dns::RecordType;
+use mcdns_zone::QueryName;
 
 use crate::{
     edns,

@@ -14,7 +14,7 @@
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::{ArcSwap, Cache, Guard};
-use mcdns_answer::{Generation, Snapshot};
+use mcdns_zone::{Generation, Snapshot};
 
 use crate::{transfer::TransferHistory, update::UpdateQueue};
 

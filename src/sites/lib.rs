@@ -35,6 +35,7 @@ mod link_memory;
 mod merge;
 pub mod operations;
 pub mod records;
+pub mod report;
 mod roster;
 mod statements;
 pub mod tiers;

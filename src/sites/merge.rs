@@ -22,7 +22,6 @@ use mcdns_model::{
     },
     traffic::Policy,
 };
-use mcdns_report::{COMPACT_FORMAT, COPY_NAME, Objects, Reader, Version};
 
 use crate::{
     Digests, EngineChanges, Roster, SavedRoster, SharedFailbacks,
@@ -32,6 +31,7 @@ use crate::{
     findings,
     operations::{self, Operations},
     records::{self, SharedRecords},
+    report::{COMPACT_FORMAT, COPY_NAME, Objects, Reader, Version},
     statements::ReceivedStatements,
 };
 

@@ -59,11 +59,11 @@ fn in_changed_shards<'a>(
 mod tests {
     use std::time::Duration;
 
+    use crate::report::{Objects, Planner, Reader};
     use mcdns_model::{
         Timestamp,
         site::{SiteHeader, facts},
     };
-    use mcdns_report::{Objects, Planner, Reader};
     use proptest::{collection::vec, option, prelude::*};
 
     use super::*;

@@ -2,8 +2,8 @@
 
 use std::{collections::HashSet, hash::Hash, net::IpAddr};
 
-use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, Records, Verdict};
 use mcdns_dns::{OwnerName, RecordType, Ttl};
+use mcdns_zone::{Elsewhere, OtherQuestion, OtherZone as _, Part, Records, Verdict};
 
 use crate::{
     key::strip,
@@ -52,7 +52,7 @@ struct Alias<'n, 'a> {
     record_type: RecordType,
 }
 
-/// Answers a question; see [`OtherZone::answer`](mcdns_answer::OtherZone::answer).
+/// Answers a question; see [`OtherZone::answer`](mcdns_zone::OtherZone::answer).
 pub(crate) fn answer(
     zone: &SkyDnsZone,
     keys: &Keys,

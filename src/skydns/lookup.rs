@@ -14,8 +14,8 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::Records;
 use mcdns_dns::{RecordType, Ttl};
+use mcdns_zone::Records;
 
 use crate::{
     key::Path,

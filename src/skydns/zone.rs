@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone, Records, Verdict};
 use mcdns_dns::{NameError, OwnerName, Serial, Soa};
+use mcdns_zone::{Elsewhere, OtherQuestion, OtherZone, Records, Verdict};
 
 use crate::{answer, store::Keys};
 

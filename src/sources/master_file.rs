@@ -15,7 +15,6 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use mcdns_answer::{AuthoritativeZone, assembly};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, FindingCode, Reason, Severity},
@@ -23,6 +22,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{Note, OpenState, sleep_until};
 use mcdns_state::StateDirectory;
+use mcdns_zone::{AuthoritativeZone, assembly};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -134,12 +134,12 @@ impl LastGood {
     }
 
     pub(crate) fn served(&self, key: &str) -> Option<ServedVersion> {
-        mcdns_catalog::read_note(&self.notes, key)
+        mcdns_runtime::catalog::read_note(&self.notes, key)
     }
 
     /// Returns the saved copy of a zone, unless that is presigned and the zone is now signed online.
     pub(crate) fn copy(&self, apex: &OwnerName, signing: &Signing) -> Option<Arc<AuthoritativeZone>> {
-        let (copy, _) = mcdns_catalog::read_copy(self.state.as_ref()?, apex)?;
+        let (copy, _) = mcdns_runtime::catalog::read_copy(self.state.as_ref()?, apex)?;
         (!copy.is_presigned() || !signing.contains_key(apex)).then_some(copy)
     }
 

@@ -9,8 +9,8 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::ZoneDifference;
 use mcdns_dns::{OwnerName, Rrset, Soa};
+use mcdns_zone::ZoneDifference;
 use serde::{Deserialize, Serialize};
 
 use crate::{hex_digest, history::compact, lines::Format, segments::SegmentKind};

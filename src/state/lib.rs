@@ -62,9 +62,9 @@ use std::{
     time::Duration,
 };
 
-use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_model::Observation;
+use mcdns_zone::AuthoritativeZone;
 use observations::ObservationFiles;
 use segments::Segments;
 use status::StatusTracker;

@@ -20,9 +20,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::{AuthoritativeZone, Snapshot, Zone, assembly, master};
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_engine::zone_digest;
+use mcdns_zone::{AuthoritativeZone, Snapshot, Zone, assembly, master};
 
 use crate::{StateWarning, files, lines::ReadError};
 

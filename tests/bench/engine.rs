@@ -1,10 +1,10 @@
 //! Wraps the engine's API in one place, so that the benchmarks measure the same work when that API changes.
 
 use anyhow::Context;
-use mcdns_answer::Entry;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::Observation;
+use mcdns_zone::Entry;
 
 /// The engine as `mcdns run` uses it, without any I/O.
 #[derive(Debug)]

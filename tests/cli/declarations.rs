@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 const ORIGINAL_FIELDS: &str = include_str!("original_policy_fields.txt");
 
 fn policy_spec() -> Value {
-    let crds = mcdns_api::crd::crds();
+    let crds = mcdns_crds::crd::crds();
     let crd = crds.iter().find(|crd| crd["spec"]["names"]["kind"] == "TrafficPolicy").expect("the CRD");
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].clone()
 }
@@ -28,9 +28,9 @@ fn policies_accept_every_workload_kind() {
     let kind = &policy_spec()["properties"]["targetRefs"]["items"]["properties"]["kind"];
     for workload in WorkloadKind::ALL.iter().map(|workload| workload.as_str()) {
         let is_accepted = kind["enum"].as_array().expect("a list").contains(&json!(workload));
-        assert!(is_accepted, "add {workload} to src/api/crd/limits/traffic.rs");
+        assert!(is_accepted, "add {workload} to src/crds/crd/limits/traffic.rs");
         let is_described = kind["description"].as_str().expect("a text").contains(&format!("`{workload}`"));
-        assert!(is_described, "describe {workload} in src/api/traffic.rs");
+        assert!(is_described, "describe {workload} in src/crds/traffic.rs");
     }
 }
 
@@ -56,17 +56,17 @@ fn every_newer_policy_field_declares_its_schema_and_has_a_limit() {
         let is_bounded = is_nested || schema["type"] == "boolean" || schema["properties"].is_object();
         let has_limit =
             ["enum", "maxLength", "maxItems", "maxProperties", "maximum"].iter().any(|key| !schema[key].is_null());
-        assert!(is_bounded || has_limit, "give {path} a limit in src/api/crd/limits/traffic.rs");
+        assert!(is_bounded || has_limit, "give {path} a limit in src/crds/crd/limits/traffic.rs");
     }
 }
 
 #[test]
 fn changed_crds_get_a_new_version() {
-    let specs: Value = mcdns_api::crd::crds().iter().map(|crd| crd["spec"].clone()).collect();
+    let specs: Value = mcdns_crds::crd::crds().iter().map(|crd| crd["spec"].clone()).collect();
     let checksum = version_checksums(specs.to_string()).next().expect("a checksum");
     assert_eq!(
-        (mcdns_api::crd::VERSION, checksum.as_str()),
+        (mcdns_crds::crd::VERSION, checksum.as_str()),
         (16, "89c047a62e470925"),
-        "raise VERSION in src/api/crd/mod.rs once per release, and then update this test"
+        "raise VERSION in src/crds/crd/mod.rs once per release, and then update this test"
     );
 }

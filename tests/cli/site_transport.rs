@@ -15,8 +15,8 @@ use mcdns_model::{
     site::SiteHeader,
 };
 use mcdns_publish::Leadership;
-use mcdns_report::{COPY_NAME, Objects, Planner};
 use mcdns_runtime::{Components, Input, Role, RuntimeHandle, State, run_agent};
+use mcdns_sites::report::{COPY_NAME, Objects, Planner};
 use mcdns_sources::{SiteReader, inputs::KubernetesSource, read_report};
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};

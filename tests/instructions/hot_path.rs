@@ -29,10 +29,6 @@ use std::{
     time::Instant,
 };
 
-use mcdns_answer::{
-    Entry, Levels, Patch, Snapshot, ZonePatch,
-    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
-};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
 use mcdns_model::{
     geography::Country,
@@ -43,6 +39,10 @@ use mcdns_model::{
     view::View,
 };
 use mcdns_serve::{Answer, Client, Counters, Policy, Responder, SnapshotStore, Transport};
+use mcdns_zone::{
+    Entry, Levels, Patch, Snapshot, ZonePatch,
+    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
+};
 
 const APEX: &str = "example.com";
 const REGIONS: [(&str, [&str; 2]); 2] =

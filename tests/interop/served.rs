@@ -2,11 +2,11 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use mcdns_answer::Snapshot;
 use mcdns_dns::Serial;
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Freshness, Options, State, Tls, open};
+use mcdns_zone::Snapshot;
 use support::etcd::Etcd;
 
 use crate::PATIENCE;

@@ -199,7 +199,7 @@ mcdns.settings if that has none. A server refuses the placeholder as a secret.
 
 {{- /*
 The names of the ConfigMaps with dynamic records and of the Secrets with DNSSEC keys, by resource. They must match
-`object_name` in src/authority/store.rs. Takes the settings.
+`object_name` in src/dynamic-zones/store.rs. Takes the settings.
 */ -}}
 {{- define "mcdns.zoneObjects" -}}
 {{- $lease := dig "sources" "kubernetes" "lease" "name" "mcdns" . }}

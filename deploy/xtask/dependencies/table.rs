@@ -47,7 +47,7 @@ pub(super) struct Ban {
 
 /// The pure crates, which do no I/O. Every test may use them. Each is also checked for import cycles between its
 /// top-level modules.
-pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/answer", "src/plan", "src/engine"];
+pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/zone", "src/plan", "src/engine"];
 /// The crates that the tests of every crate may use.
 pub(super) const FOR_ALL_TESTS: [&str; 2] = ["features", "scale"];
 
@@ -87,7 +87,7 @@ const RANDOMNESS: Ban = Ban {
 };
 const KUBERNETES: Ban = Ban {
     crates: &["kube", "kube-*", "k8s-openapi", "kubert", "schemars"],
-    reason: "Kubernetes is known to api, sources, control and authority alone",
+    reason: "Kubernetes is known only to the crates that read or write its objects",
 };
 const VENDORS: Ban = Ban {
     crates: &["aws-*", "etcd-client", "google-*", "azure_*"],
@@ -122,11 +122,11 @@ pub(super) const RULES: &[CrateRules] = &[
     },
     pure("src/dns", NONE),
     pure("src/model", CrateSet::These(&["src/dns"])),
-    pure("src/answer", CrateSet::These(&["src/dns", "src/model"])),
+    pure("src/zone", CrateSet::These(&["src/dns", "src/model"])),
     pure("src/plan", CrateSet::These(&["src/dns", "src/model"])),
-    pure("src/engine", CrateSet::These(&["src/dns", "src/model", "src/answer", "src/plan"])),
+    pure("src/engine", CrateSet::These(&["src/dns", "src/model", "src/zone", "src/plan"])),
     CrateRules {
-        directory: "src/api",
+        directory: "src/crds",
         may_use: NONE,
         tests_may_use: NONE,
         purpose: Purpose::Product,
@@ -140,17 +140,8 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "it only defines the types of Kubernetes objects",
     },
     CrateRules {
-        directory: "src/report",
-        may_use: CrateSet::PureAnd(&["src/api"]),
-        tests_may_use: NONE,
-        purpose: Purpose::Product,
-        banned: &[RUNTIME, NETWORK, SYSTEM, RANDOMNESS, KUBERNETES, VENDORS, PRESENTATION],
-        banned_transitively: &[RUNTIME, NETWORK, VENDORS],
-        reason: "the format of reports is pure, and shared by their reader and their writer",
-    },
-    CrateRules {
         directory: "src/sites",
-        may_use: CrateSet::PureAnd(&["src/report"]),
+        may_use: CrateSet::PureAnd(&["src/crds"]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
         banned: &[RUNTIME, NETWORK, SYSTEM, RANDOMNESS, KUBERNETES, VENDORS, PRESENTATION],
@@ -160,14 +151,12 @@ pub(super) const RULES: &[CrateRules] = &[
     CrateRules {
         directory: "src/sources",
         may_use: CrateSet::PureAnd(&[
-            "src/api",
-            "src/report",
+            "src/crds",
             "src/skydns",
             "src/aws",
             "src/kube",
             "src/backoff",
             "src/etcd",
-            "src/catalog",
             "src/config",
             "src/runtime",
             "src/state",
@@ -185,12 +174,11 @@ pub(super) const RULES: &[CrateRules] = &[
     CrateRules {
         directory: "src/control",
         may_use: CrateSet::PureAnd(&[
-            "src/api",
+            "src/crds",
             "src/backoff",
             "src/config",
             "src/kube",
             "src/publish",
-            "src/report",
             "src/runtime",
             "src/sites",
         ]),
@@ -279,7 +267,7 @@ pub(super) const RULES: &[CrateRules] = &[
     },
     CrateRules {
         directory: "src/kube",
-        may_use: CrateSet::PureAnd(&["src/api"]),
+        may_use: CrateSet::PureAnd(&["src/crds"]),
         tests_may_use: NONE,
         purpose: Purpose::Product,
         banned: &[VENDORS, PRESENTATION],
@@ -296,25 +284,8 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "settings construct no source and no publisher",
     },
     CrateRules {
-        directory: "src/catalog",
-        may_use: CrateSet::PureAnd(&["src/serve", "src/state"]),
-        tests_may_use: NONE,
-        purpose: Purpose::Product,
-        banned: &[RUNTIME, KUBERNETES, VENDORS, PRESENTATION],
-        banned_transitively: &[],
-        reason: "the catalog does not know where zones come from",
-    },
-    CrateRules {
         directory: "src/runtime",
-        may_use: CrateSet::PureAnd(&[
-            "src/catalog",
-            "src/config",
-            "src/publish",
-            "src/report",
-            "src/serve",
-            "src/state",
-            "src/sites",
-        ]),
+        may_use: CrateSet::PureAnd(&["src/config", "src/publish", "src/serve", "src/state", "src/sites"]),
         tests_may_use: CrateSet::These(&["providers/*", "tests/support"]),
         purpose: Purpose::Product,
         banned: &[KUBERNETES, VENDORS, PRESENTATION],
@@ -331,9 +302,9 @@ pub(super) const RULES: &[CrateRules] = &[
         reason: "probes report to the runtime, and know neither Kubernetes nor a provider",
     },
     CrateRules {
-        directory: "src/authority",
+        directory: "src/dynamic-zones",
         may_use: CrateSet::PureAnd(&[
-            "src/api",
+            "src/crds",
             "src/config",
             "src/control",
             "src/runtime",
@@ -350,7 +321,7 @@ pub(super) const RULES: &[CrateRules] = &[
     CrateRules {
         directory: "src/admin",
         may_use: CrateSet::PureAnd(&[
-            "src/authority",
+            "src/dynamic-zones",
             "src/probe",
             "src/config",
             "src/control",
@@ -361,7 +332,7 @@ pub(super) const RULES: &[CrateRules] = &[
             "src/state",
             "src/sites",
         ]),
-        tests_may_use: CrateSet::These(&["src/catalog", "tests/support"]),
+        tests_may_use: SUPPORT,
         purpose: Purpose::Product,
         banned: &[KUBERNETES, VENDORS, PRESENTATION],
         banned_transitively: &[],
@@ -379,7 +350,7 @@ pub(super) const RULES: &[CrateRules] = &[
     },
     CrateRules {
         directory: "deploy/xtask",
-        may_use: CrateSet::These(&["src/api", "tests/tools"]),
+        may_use: CrateSet::These(&["src/crds", "tests/tools"]),
         tests_may_use: SUPPORT,
         purpose: Purpose::Testing,
         banned: &[],
@@ -388,7 +359,7 @@ pub(super) const RULES: &[CrateRules] = &[
     },
     CrateRules {
         directory: "tests/support",
-        may_use: CrateSet::PureAnd(&["src/api", "tests/tools"]),
+        may_use: CrateSet::PureAnd(&["src/crds", "tests/tools"]),
         tests_may_use: NONE,
         purpose: Purpose::Testing,
         banned: &[],

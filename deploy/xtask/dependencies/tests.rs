@@ -90,9 +90,9 @@ fn transitive_dependencies_of_pure_crates_are_checked() {
 
 #[test]
 fn every_test_may_use_the_pure_crates() {
-    let uses = |kind| vec![with(package("src/api"), kind, "src/engine"), package("src/engine")];
+    let uses = |kind| vec![with(package("src/crds"), kind, "src/engine"), package("src/engine")];
     assert_eq!(violations(uses(DependencyKind::Development)), Vec::<String>::new());
-    assert!(only_violation(uses(DependencyKind::Normal)).contains("src/api uses src/engine"));
+    assert!(only_violation(uses(DependencyKind::Normal)).contains("src/crds uses src/engine"));
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn sources_may_not_depend_on_the_server() {
     let found =
         only_violation(vec![with(package("src/sources"), DependencyKind::Normal, "src/serve"), package("src/serve")]);
     assert!(found.contains("src/sources uses src/serve"), "{found}");
-    assert!(found.contains("src/engine, src/api, src/report, src/skydns"), "{found}");
+    assert!(found.contains("src/engine, src/crds, src/skydns"), "{found}");
 }
 
 #[test]

@@ -60,7 +60,7 @@ pub(super) fn generate(rendered: &Rendered, definitions: &[String]) -> anyhow::R
     for (name, objects) in rendered.iter().filter(|(name, _)| *name != "default") {
         let (added, mut patches) = overlay(base, objects);
         if name == KUBEFED_OVERLAY {
-            patches.extend(mcdns_api::crd::crds().iter().chain([&namespace()]).map(delete_patch));
+            patches.extend(mcdns_crds::crd::crds().iter().chain([&namespace()]).map(delete_patch));
         }
         let directory = format!("{OVERLAYS}/{name}");
         generated.extend(files(&directory, &added, &["../../base".to_owned()], &patches)?);

@@ -1,7 +1,7 @@
 //! `cargo xtask generate`: writes the generated files, or checks that the committed files are up to date.
 //!
 //! ```text
-//!   src/api ──────────────► deploy/crds, deploy/chart/charts/crds, deploy/kustomize/base
+//!   src/crds ─────────────► deploy/crds, deploy/chart/charts/crds, deploy/kustomize/base
 //!   grafana (table) ──────► deploy/grafana, deploy/chart/files        metric names are checked against the manual
 //!   deploy/chart ── helm ─► tests/golden/chart (one for each values file)
 //!                      └──► deploy/kustomize (base, and overlays as patches on it)
@@ -69,7 +69,7 @@ pub(crate) fn run(workspace_root: &Path, check: bool) -> anyhow::Result<()> {
 /// One file per CRD, in three copies: `kubectl`, the chart and Kustomize each need their own directory.
 fn crds() -> anyhow::Result<Vec<GeneratedFile>> {
     let mut generated = Vec::new();
-    for crd in mcdns_api::crd::crds() {
+    for crd in mcdns_crds::crd::crds() {
         let name = crd["metadata"]["name"].as_str().context("a definition without a name")?;
         let text = format!("{BANNER}{}", yaml::write(&crd)?);
         for directory in ["deploy/crds", CHART_CRDS, kustomize::BASE] {

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use mcdns_authority::{DnssecStatus, RolloverError, SignedZone};
 use mcdns_control::delegate::Permission;
 use mcdns_dns::OwnerName;
+use mcdns_dynamic_zones::{DnssecStatus, RolloverError, SignedZone};
 use mcdns_model::{check::OneLine, command, help};
 
 use super::Segment;

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use mcdns_api::site::SiteSpec;
 use mcdns_control::link::{Host, Installation, LinkOptions, Plan};
+use mcdns_crds::site::SiteSpec;
 use mcdns_model::{
     Scope,
     check::{OneLine, nearest},

@@ -4,7 +4,6 @@ use std::{collections::HashSet, fs::File, path::Path};
 
 use anyhow::{Context, Result, bail};
 use mcdns_admin::select_view;
-use mcdns_answer::clients::GeoTable;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope, bounded,
@@ -15,6 +14,7 @@ use mcdns_sources::{
     objects::{self, Format},
     read_objects,
 };
+use mcdns_zone::clients::GeoTable;
 
 use super::{
     Outcome, delegation, engine_options, live, load,

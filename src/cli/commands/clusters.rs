@@ -8,7 +8,7 @@ use mcdns_admin::{
     drain::DrainSummary,
     overview::{ClusterStatus, ClusterSummary},
 };
-use mcdns_api::KubeFedCluster;
+use mcdns_crds::KubeFedCluster;
 use mcdns_engine::{CheckState, ClusterCheck, ClusterState, Engine};
 use mcdns_model::{
     ClusterName, Inventory, LoadBalancerItem, RecordId, Timestamp,

@@ -8,8 +8,8 @@ use std::{
 
 use anyhow::{Result, bail};
 use mcdns_admin::{Access, Admin, authority_metrics::collect_authority};
-use mcdns_authority::Authority;
 use mcdns_control::sites::Servers;
+use mcdns_dynamic_zones::Authority;
 use mcdns_model::{
     check::{Finding, with_help},
     collections::StableSort as _,

@@ -16,7 +16,6 @@ use hickory_proto::{
     rr::{Name, RData, RecordType, rdata::NS},
 };
 use mcdns_admin::{answer::mnemonic, select_view};
-use mcdns_answer::{Entry, Snapshot};
 use mcdns_dns::{self, OwnerName, Rrset, rdata_target};
 use mcdns_model::{
     check::{
@@ -27,6 +26,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, StableSort as _},
 };
 use mcdns_sites::Sites;
+use mcdns_zone::{Entry, Snapshot};
 use tokio::task::JoinSet;
 
 use super::{chain_of_trust, dns_client, kube_clients, live, self_check, single_thread_runtime};

@@ -2,8 +2,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use mcdns_authority::DnssecStatus;
 use mcdns_dns::OwnerName;
+use mcdns_dynamic_zones::DnssecStatus;
 use mcdns_model::check::{OneLine, with_help};
 
 use super::{

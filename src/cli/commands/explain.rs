@@ -8,7 +8,6 @@ use mcdns_admin::{
     explain::{Changed, ExplainedName, Question, RrsetText, add_answers, in_views},
     objects::{Selection, suggested_service},
 };
-use mcdns_answer::clients::ClientMap;
 use mcdns_engine::{
     AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, ServedView,
     TrafficExplanation,
@@ -20,6 +19,7 @@ use mcdns_model::{
 };
 use mcdns_publish::delegation::Delegation;
 use mcdns_sources::read_geoip;
+use mcdns_zone::clients::ClientMap;
 
 use super::{
     Outcome,

@@ -1,7 +1,7 @@
 //! `mcdns failback`: ends the pins that keep workloads on the tier to which they have failed over.
 
 use anyhow::Result;
-use mcdns_api::{policy::PinStatus, traffic::parse_time};
+use mcdns_crds::{policy::PinStatus, traffic::parse_time};
 use mcdns_model::{
     Timestamp,
     check::{ErrorWithHelp, OneLine, with_help},

@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, fmt::Write as _, time::Duration};
 
 use anyhow::{Result, bail, ensure};
 use kube::config::Kubeconfig;
-use mcdns_api::site::inbox;
 use mcdns_control::{
     join::MemberEndpoint,
     link::{self, Host, Installation, LinkOptions, Plan, Site, SiteObjects, Step},
 };
+use mcdns_crds::site::inbox;
 use mcdns_model::{
     check::{OneLine, with_help},
     collections::StableSort as _,
@@ -189,7 +189,7 @@ fn describe(plan: &Plan, sites: &[Installation], namespace: &str, as_yaml: bool)
                 // The site is also named in a label, because tools that split the output by cluster drop comments.
                 let mut value = object.value();
                 value["metadata"]["labels"]["mcdns.io/apply-at"] = site.as_str().into();
-                for (key, mark) in mcdns_api::NO_PRUNE {
+                for (key, mark) in mcdns_crds::NO_PRUNE {
                     value["metadata"]["annotations"][key] = mark.into();
                 }
                 write!(text, "---\n# {site}: {object}\n{}", serde_saphyr::to_string(&value)?)?;

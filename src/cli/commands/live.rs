@@ -16,8 +16,8 @@ use std::{
 use anyhow::{Context, Result, bail};
 use http::Request;
 use kube::Client;
-use mcdns_api::KubeFedCluster;
 use mcdns_control::{holds, join::Failure};
+use mcdns_crds::KubeFedCluster;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, Setup, SharedHolds, WrittenConditions};
 use mcdns_model::{

@@ -4,7 +4,6 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 use anyhow::{Result, bail};
 use indicatif::ProgressBar;
-use mcdns_api::token::NEVER_EXPIRES;
 use mcdns_control::{
     join::{
         self, Access, Clients, Credential, Existing, IAM_GROUP, JoinOptions, JoinOutcome, JoinRequest, MemberEndpoint,
@@ -13,6 +12,7 @@ use mcdns_control::{
     member_events::allows_events,
     unjoin::{self, UnjoinRequest},
 };
+use mcdns_crds::token::NEVER_EXPIRES;
 use mcdns_model::{
     check::{OneLine, with_help},
     collections::CollectBTree as _,

@@ -1,7 +1,7 @@
 //! `mcdns pin`: keeps the workloads of a policy on a standby, whatever the health of the earlier tiers.
 
 use anyhow::Result;
-use mcdns_api::traffic::{format_time, parse_time};
+use mcdns_crds::traffic::{format_time, parse_time};
 use mcdns_model::{
     Timestamp,
     check::{Command, ErrorWithHelp, OneLine, with_help},

@@ -9,11 +9,11 @@ use kube::{
     Api,
     api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams},
 };
-use mcdns_api::{
+use mcdns_control::join::Failure;
+use mcdns_crds::{
     policy::{FailoverSpec, LastValid, PinStatus, PolicyStatus},
     resources::POLICIES,
 };
-use mcdns_control::join::Failure;
 use mcdns_model::{
     check::{CommandFlags, ErrorWithHelp, Help, OneLine, with_help},
     traffic::failback::PinEffect,

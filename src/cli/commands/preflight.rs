@@ -6,7 +6,6 @@ use std::{collections::BTreeSet, io, path::Path};
 
 use anyhow::{Context, Error, Result, anyhow};
 use mcdns_admin::Access;
-use mcdns_answer::clients::GeoTable;
 use mcdns_model::{
     check::{Finding, FindingCode, Severity},
     collections::CollectBTree as _,
@@ -16,6 +15,7 @@ use mcdns_serve::{CertificateFiles, PrivilegeError, Service, find_account};
 use mcdns_sources::{
     hosts::HostsFile, inputs::SkyDnsSource, kubernetes::kubeconfig, master_file::ensure_readable, read_geoip,
 };
+use mcdns_zone::clients::GeoTable;
 
 use super::{kube_clients, run, single_thread_runtime};
 use crate::{

@@ -2,11 +2,11 @@
 
 use anyhow::{Result, bail};
 use mcdns_admin::select_view;
-use mcdns_answer::master;
 use mcdns_control::desired::host_objects;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_engine::ServedView;
 use mcdns_model::{check::with_help, collections::StableSort as _};
+use mcdns_zone::master;
 
 use super::{Outcome, live, load, report_ignored};
 use crate::{

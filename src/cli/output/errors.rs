@@ -3,13 +3,13 @@
 use std::error::Error;
 
 use mcdns_admin::ApiError;
-use mcdns_authority::NoStorage;
 use mcdns_control::{
     drain::DrainError,
     join::{ControlError, EndpointError, Failure},
     link::LinkError,
     replicas::ReplicaError,
 };
+use mcdns_dynamic_zones::NoStorage;
 use mcdns_engine::UnknownLocation;
 use mcdns_model::check::{ErrorWithHelp, HasHelp, Help};
 use mcdns_sources::{inputs::OpenError, kubernetes::ClientError};

@@ -146,7 +146,7 @@ impl WriteGate {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_api::StandingKind;
+    use mcdns_crds::StandingKind;
 
     use super::*;
 

@@ -21,8 +21,8 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_api::{Condition, StandingChange, StandingKind};
 use mcdns_config::Settings;
+use mcdns_crds::{Condition, StandingChange, StandingKind};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     check::Finding,

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_api::{Condition, DnsEndpoint, EndpointItem};
+use mcdns_crds::{Condition, DnsEndpoint, EndpointItem};
 use mcdns_engine::ServedView;
 use mcdns_model::{
     NamespacedName, RecordId, ResourceKind, Scope,

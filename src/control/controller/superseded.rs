@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use mcdns_api::Condition;
+use mcdns_crds::Condition;
 use mcdns_engine::RecordCondition;
 use mcdns_model::{Object, ObjectKey, RecordId};
 use mcdns_runtime::State;

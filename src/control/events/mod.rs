@@ -17,11 +17,11 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::resources::{
+use mcdns_backoff::Backoff;
+use mcdns_crds::resources::{
     CLUSTERS, DOMAINS, DRAINS, ENDPOINTS, EVENTS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES, FEDERATED_SERVICES,
     FEDERATED_STATUSES, INGRESS_RECORDS, LEASES, POLICIES, Resource, SERVICE_RECORDS,
 };
-use mcdns_backoff::Backoff;
 use mcdns_model::check::{OneLine, causes};
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};

@@ -9,7 +9,7 @@ use kube::Api;
 use mcdns_config::Settings;
 use mcdns_engine::SharedHolds;
 use mcdns_model::holders::NameMemory;
-use mcdns_report::gzip;
+use mcdns_sites::report::gzip;
 use thiserror::Error;
 
 use crate::named::NamedObject;

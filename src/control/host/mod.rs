@@ -16,7 +16,7 @@ use kube::{
     api::{DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions},
     client::Body,
 };
-use mcdns_api::resources::{REPORTS, Resource};
+use mcdns_crds::resources::{REPORTS, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -235,7 +235,7 @@ impl Verb<'_> {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_api::resources::{EVENTS, SECRETS, SERVICE_RECORDS};
+    use mcdns_crds::resources::{EVENTS, SECRETS, SERVICE_RECORDS};
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::DynamicObject;
-use mcdns_api::resources::{CLUSTER_ROLES, EVENTS, NAMESPACES, ROLES};
+use mcdns_crds::resources::{CLUSTER_ROLES, EVENTS, NAMESPACES, ROLES};
 use mcdns_model::traffic::CHECK_ANNOTATION;
 use serde_json::{Value, json};
 
@@ -79,7 +79,7 @@ impl Credential {
         let expires = annotations.and_then(|all| all.get(objects::EXPIRES_ANNOTATION));
         match cluster {
             Some(cluster) => Self::Iam { cluster, region, role },
-            None if expires.is_some_and(|time| time == mcdns_api::token::NEVER_EXPIRES) => Self::NonExpiringToken,
+            None if expires.is_some_and(|time| time == mcdns_crds::token::NEVER_EXPIRES) => Self::NonExpiringToken,
             None => Self::ExpiringToken,
         }
     }

@@ -5,7 +5,7 @@ use kube::{
     Api, ResourceExt,
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
-use mcdns_api::{
+use mcdns_crds::{
     resources::{CLUSTER_ROLE_BINDINGS, CLUSTERS, NAMESPACES, SECRETS},
     token::NEVER_EXPIRES,
 };

@@ -6,7 +6,7 @@ use kube::{
     Api, ResourceExt,
     api::{DynamicObject, ListParams},
 };
-use mcdns_api::resources::CLUSTER_ROLES;
+use mcdns_crds::resources::CLUSTER_ROLES;
 
 use super::{
     Clients, ControlError, JoinRequest, Place,

@@ -6,7 +6,7 @@ use std::{fs, io, path::PathBuf};
 
 use data_encoding::{BASE64, BASE64_MIME_PERMISSIVE};
 use kube::config::Kubeconfig;
-use mcdns_api::has_valid_port;
+use mcdns_crds::has_valid_port;
 use mcdns_model::{
     check::{HasHelp, Help},
     help,

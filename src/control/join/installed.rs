@@ -9,8 +9,8 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, ListParams},
 };
-use mcdns_api::resources::{CONFIG_MAPS, ROLE_BINDINGS};
 use mcdns_config::{Settings, TokenFile};
+use mcdns_crds::resources::{CONFIG_MAPS, ROLE_BINDINGS};
 use mcdns_model::{collections::CollectBTree as _, discovery::DiscoveryOptions};
 use serde::Deserialize;
 

@@ -16,7 +16,7 @@ use kube::{
     Api, Client, ResourceExt,
     core::{ApiResource, DynamicObject, GroupVersionKind},
 };
-use mcdns_api::{
+use mcdns_crds::{
     federation::SecretReference,
     resources::{CLUSTERS, NAMESPACES, Resource, SECRETS, SERVICE_ACCOUNTS},
 };
@@ -36,7 +36,7 @@ pub const READ_VERBS: &[&str] = &["get", "list", "watch"];
 pub const HEALTH_PATHS: &[&str] = &["/readyz", "/healthz"];
 
 /// Annotations of the Secret, for the renewal of the token.
-pub use mcdns_api::token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION};
+pub use mcdns_crds::token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION};
 
 /// Annotation of created objects: the name of the member that they were created for.
 pub(crate) const MEMBER_ANNOTATION: &str = "mcdns.io/member";

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::{Client, api::PostParams};
-use mcdns_api::{resources::SERVICE_ACCOUNTS, token::NEVER_EXPIRES};
+use mcdns_crds::{resources::SERVICE_ACCOUNTS, token::NEVER_EXPIRES};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};

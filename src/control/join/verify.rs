@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::{Request, StatusCode};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use kube::{Client, Config, client::Body, config::AuthInfo};
-use mcdns_api::resources::{OWN_ACCESS_REVIEWS, Resource};
+use mcdns_crds::resources::{OWN_ACCESS_REVIEWS, Resource};
 use mcdns_kube_client::{proxy, tls};
 use mcdns_model::check::said;
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{Metadata, resources::LEASES};
+use mcdns_crds::{Metadata, resources::LEASES};
 use mcdns_model::{Timestamp, check::causes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};

@@ -6,12 +6,12 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams},
 };
-use mcdns_api::{
+use mcdns_config::InstalledSite;
+use mcdns_crds::{
     resources::{NAMESPACES, RESOURCE_QUOTAS, SITES},
     site,
     token::SERVICE_ACCOUNT_ANNOTATION,
 };
-use mcdns_config::InstalledSite;
 use mcdns_model::{check::HasHelp as _, help};
 use serde::Deserialize;
 use serde_json::{Value, json};

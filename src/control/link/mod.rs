@@ -22,7 +22,7 @@ mod tests;
 mod tokens;
 mod unlink;
 
-use mcdns_api::{
+use mcdns_crds::{
     Metadata,
     site::{FIRST_SERVER_ANNOTATION, Role, SiteSpec, SiteStatus},
 };

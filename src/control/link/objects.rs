@@ -4,7 +4,7 @@
 //! SiteReports and its heartbeat Lease.
 
 use data_encoding::BASE64;
-use mcdns_api::{
+use mcdns_crds::{
     resources::{
         DRAINS, EXTERNAL_DNS_ENDPOINTS, FEDERATED_INGRESSES, FEDERATED_SERVICES, INGRESS_RECORDS, LEASES, NAMESPACES,
         POLICIES, REPORTS, RESOURCE_QUOTAS, Resource, SECRETS, SERVICE_ACCOUNTS, SERVICE_RECORDS, SITES,

@@ -4,7 +4,7 @@
 //! *epoch* when it is linked: a number above that of every earlier link. The server with the highest `coordinatorTerm`
 //! is the coordinator.
 
-use mcdns_api::site::{FIRST_SERVER_ANNOTATION, ReportReference, Role, SecretReference, SiteSpec, inbox};
+use mcdns_crds::site::{FIRST_SERVER_ANNOTATION, ReportReference, Role, SecretReference, SiteSpec, inbox};
 use mcdns_model::{collections::StableSort as _, command, help};
 
 use super::{

@@ -143,7 +143,7 @@ fn record_unlink(server: &mut Installation, name: &str) {
     let epoch = server.sites[name].spec.epoch;
     let own = server.sites.get_mut(&server.name).unwrap();
     let text = own.unlinked_with(name, epoch);
-    own.metadata.annotations.insert(mcdns_api::site::UNLINKED_ANNOTATION.to_owned(), text);
+    own.metadata.annotations.insert(mcdns_crds::site::UNLINKED_ANNOTATION.to_owned(), text);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use kube::{
     ResourceExt,
     api::{DynamicObject, ObjectMeta, PostParams, TypeMeta},
 };
-use mcdns_api::{
+use mcdns_crds::{
     resources::TOKEN_REVIEWS,
     site::inbox,
     token::{EXPIRES_ANNOTATION, NEVER_EXPIRES},

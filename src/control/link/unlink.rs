@@ -3,7 +3,7 @@
 //! Each entry is `name=epoch`. The *epoch* is a number that identifies one link: a site that is linked again gets a
 //! higher one.
 
-use mcdns_api::site::{Role, UNLINKED_ANNOTATION, unlinked};
+use mcdns_crds::site::{Role, UNLINKED_ANNOTATION, unlinked};
 
 use super::{
     Site, SiteObjects,

@@ -7,9 +7,9 @@ use kube::{
     Api, Client,
     api::{DynamicObject, ListParams},
 };
-use mcdns_api::{report::SiteReportSpec, resources::REPORTS};
+use mcdns_crds::{report::SiteReportSpec, resources::REPORTS};
 use mcdns_model::collections::SortedMap;
-use mcdns_report::{Objects, TooLarge, is_report_object};
+use mcdns_sites::report::{Objects, TooLarge, is_report_object};
 use serde_json::json;
 use thiserror::Error;
 use tokio::time::timeout;

@@ -8,12 +8,14 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_api::{heartbeat, resources::LEASES, site::HEARTBEAT_LEASE};
+use mcdns_crds::{heartbeat, resources::LEASES, site::HEARTBEAT_LEASE};
 use mcdns_model::site::SiteName;
 use mcdns_publish::Leadership;
-use mcdns_report::{COPY_NAME, Version};
 use mcdns_runtime::{Change, Input, RuntimeHandle, SourceEvent, SourceId, State, error_chain, now};
-use mcdns_sites::transport::{HEARTBEAT_PERIOD, ReceivedVersion};
+use mcdns_sites::{
+    report::{COPY_NAME, Version},
+    transport::{HEARTBEAT_PERIOD, ReceivedVersion},
+};
 use serde_json::json;
 use tokio::{
     sync::watch,

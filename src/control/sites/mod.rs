@@ -9,7 +9,7 @@ mod status;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_api::site::{Role, SiteSpec, SiteStatus};
+use mcdns_crds::site::{Role, SiteSpec, SiteStatus};
 use mcdns_model::{
     check::{Cause, Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},

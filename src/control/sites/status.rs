@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_api::{Condition, resources::SITES, site::Role};
+use mcdns_crds::{Condition, resources::SITES, site::Role};
 use mcdns_model::{
     collections::SortedMap,
     site::{Contact, SiteName},

@@ -2,14 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_api::{
-    Condition,
-    token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION},
-};
 use mcdns_control::{
     Leadership, Notice, Regarding, recorder,
     tokens::{Members, Renewal, SecretRef, TokenError, keep_renewed, renew},
     writer::SerialAnnotation,
+};
+use mcdns_crds::{
+    Condition,
+    token::{EXPIRES_ANNOTATION, SERVICE_ACCOUNT_ANNOTATION},
 };
 use mcdns_dns::Serial;
 use mcdns_model::{

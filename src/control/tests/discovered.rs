@@ -3,8 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_api::{DnsEndpoint, EndpointItem, Metadata};
 use mcdns_control::{Urgency, WriterOptions, desired::DiscoveredEndpoints};
+use mcdns_crds::{DnsEndpoint, EndpointItem, Metadata};
 use mcdns_model::{NamespacedName, RecordId, WorkloadKind, WorkloadRef};
 use serde_json::json;
 

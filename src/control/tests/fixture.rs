@@ -12,9 +12,6 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use mcdns_api::{
-    DnsEndpoint, EndpointItem, Metadata, OwnerReference, Standing, StandingChange, StandingKey, StandingKind,
-};
 use mcdns_control::{
     Leadership, RecordObjects, Urgency, Warning, WriterHandle, WriterOptions,
     desired::{DesiredState, DiscoveredEndpoints},
@@ -22,6 +19,9 @@ use mcdns_control::{
     recorder,
     traffic::{TrafficObject, TrafficStatus},
     writer,
+};
+use mcdns_crds::{
+    DnsEndpoint, EndpointItem, Metadata, OwnerReference, Standing, StandingChange, StandingKey, StandingKind,
 };
 use mcdns_model::{NamespacedName, RecordId, RecordKind, Timestamp};
 use serde_json::{Value, json};
@@ -241,7 +241,7 @@ fn objects(name: &str, target: &str, is_degraded: bool) -> RecordObjects {
     let (namespace, name) = split_name(name);
     let mut metadata = Metadata::named(namespace, format!("service-{name}"));
     metadata.owner_references.push(OwnerReference {
-        api_version: mcdns_api::dns::API_VERSION.to_owned(),
+        api_version: mcdns_crds::dns::API_VERSION.to_owned(),
         kind: "ServiceDNSRecord".to_owned(),
         name: name.to_owned(),
         uid: "record".to_owned(),
@@ -260,7 +260,7 @@ fn objects(name: &str, target: &str, is_degraded: bool) -> RecordObjects {
     RecordObjects {
         unsettled: false,
         record: json!({
-            "apiVersion": mcdns_api::dns::API_VERSION,
+            "apiVersion": mcdns_crds::dns::API_VERSION,
             "kind": "ServiceDNSRecord",
             "metadata": {"namespace": namespace, "name": name},
             "status": {

@@ -374,12 +374,12 @@ async fn a_record_that_the_server_still_has_keeps_its_dnsendpoint() {
     fixture.want("web", "192.0.2.1", false);
     fixture.until_written("web", "192.0.2.1").await;
     // The engine and the watch have lost the record, but the server still has it.
-    let key = mcdns_api::StandingKey {
-        kind: mcdns_api::StandingKind::ServiceRecordStatus,
+    let key = mcdns_crds::StandingKey {
+        kind: mcdns_crds::StandingKind::ServiceRecordStatus,
         namespace: "shop".to_owned(),
         name: "web".to_owned(),
     };
-    fixture.writer.stands(vec![mcdns_api::StandingChange { key, standing: None }]);
+    fixture.writer.stands(vec![mcdns_crds::StandingChange { key, standing: None }]);
     fixture.forget("web");
     fixture.idle(Duration::from_mins(10)).await;
     assert!(fixture.server.get(&endpoint_path("web")).is_some());

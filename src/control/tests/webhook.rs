@@ -1,7 +1,7 @@
 //! The DNSEndpoints that store records from the external-dns webhook. Only the leader writes them.
 
-use mcdns_api::EndpointItem;
 use mcdns_control::{Leadership, writer::KeptEndpoints};
+use mcdns_crds::EndpointItem;
 use serde_json::json;
 use support::api_server::{ApiServer, Fault};
 use tokio::sync::watch;

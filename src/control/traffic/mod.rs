@@ -12,7 +12,7 @@ pub(crate) mod wire;
 
 use std::{borrow::Cow, fmt, sync::Arc};
 
-use mcdns_api::{
+use mcdns_crds::{
     Condition,
     policy::LastValid,
     resources,

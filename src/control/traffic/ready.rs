@@ -5,7 +5,7 @@
 //! There is no condition `Stalled`, on which Flux stops waiting. Most refusals end without an edit, when a cluster or a
 //! workload of the same rollout appears.
 
-use mcdns_api::Condition;
+use mcdns_crds::Condition;
 
 /// Derives `Ready` from the object's other conditions. `generation` is that of the stored object, even if an earlier
 /// spec is in force.

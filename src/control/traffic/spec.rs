@@ -1,12 +1,12 @@
 //! Converts a parsed TrafficPolicy back to its `spec`. The status keeps that in `lastValid`, as the fallback after an
 //! invalid edit.
 
-use mcdns_api::{
+use mcdns_config::parse::show_duration;
+use mcdns_crds::{
     LabelSelector, LabelSelectorRequirement,
     policy::{ClientMatchSpec, ClientRuleSpec, FailoverSpec, HealthCheckSpec, PinSpec, PolicySpec, ReadinessSpec},
     traffic::{self as api, format_time},
 };
-use mcdns_config::parse::show_duration;
 use mcdns_model::{
     LabelOperator, LabelRequirement, RecordId,
     collections::CollectBTree as _,

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use mcdns_api::{
+use mcdns_config::parse::{duration, show_duration};
+use mcdns_crds::{
     LoadBalancerIngress, LoadBalancerStatus, policy,
     traffic::{self as api, format_time, parse_time},
 };
-use mcdns_config::parse::{duration, show_duration};
 use mcdns_engine::PolicyReport;
 use mcdns_model::{
     Timestamp,

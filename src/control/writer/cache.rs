@@ -24,7 +24,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{Kept, Standing, StandingChange, StandingKey, StandingKind};
+use mcdns_crds::{Kept, Standing, StandingChange, StandingKey, StandingKind};
 use mcdns_model::collections::SortedSet;
 use smol_str::SmolStr;
 use tokio::time::Instant;

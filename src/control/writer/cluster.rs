@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::{Condition, Standing, StandingKey, StandingKind, resources::CLUSTERS};
+use mcdns_crds::{Condition, Standing, StandingKey, StandingKind, resources::CLUSTERS};
 use mcdns_model::{
     ClusterName, ConditionStatus, Unreadable,
     health::{Verdict, VerdictCondition},

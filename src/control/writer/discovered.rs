@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::{DnsEndpoint, Metadata, Standing, StandingKey, StandingKind};
+use mcdns_crds::{DnsEndpoint, Metadata, Standing, StandingKey, StandingKind};
 use mcdns_model::{
     RecordId,
     check::{Finding, Reason},

@@ -8,7 +8,7 @@
 
 use std::{cmp::Ordering, time::Duration};
 
-use mcdns_api::{Standing, StandingKey, StandingKind, standing::PUBLISHED_ANNOTATION};
+use mcdns_crds::{Standing, StandingKey, StandingKind, standing::PUBLISHED_ANNOTATION};
 use mcdns_dns::Serial;
 use mcdns_model::{
     NamespacedName,
@@ -69,7 +69,7 @@ async fn reconcile_status(shared: &Shared, domain: &NamespacedName) -> JobResult
     let desired = |before: Option<&Standing>| {
         let conditions = shared.state().domains.get(domain)?.clone();
         Some(json!({
-            "apiVersion": mcdns_api::dns::API_VERSION,
+            "apiVersion": mcdns_crds::dns::API_VERSION,
             "kind": "Domain",
             "metadata": {"namespace": key.namespace, "name": key.name},
             "status": {"conditions": with_resolved(&conditions, before)},

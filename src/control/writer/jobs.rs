@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{
+use mcdns_crds::{
     Condition, Standing, StandingKey, StandingKind,
     resources::{CLUSTERS, DOMAINS, ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, INGRESS_RECORDS, Resource, SERVICE_RECORDS},
     standing,

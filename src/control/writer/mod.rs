@@ -60,7 +60,7 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::{
+use mcdns_crds::{
     Condition, Standing, StandingChange, StandingKey, StandingKind,
     resources::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
 };

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{
+use mcdns_crds::{
     DnsEndpoint, Standing, StandingKey, StandingKind,
     resources::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS, Resource},
 };
@@ -370,7 +370,7 @@ async fn remove(
 
 #[cfg(test)]
 mod tests {
-    use mcdns_api::{Kept, OwnerReference, StandingCondition};
+    use mcdns_crds::{Kept, OwnerReference, StandingCondition};
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use mcdns_api::StandingKey;
+use mcdns_crds::StandingKey;
 use tokio::time::Instant;
 
 use super::Priority;

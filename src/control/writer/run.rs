@@ -12,8 +12,8 @@ use futures::{
     stream::FuturesUnordered,
 };
 use kube::Client;
-use mcdns_api::{StandingChange, StandingKey, StandingKind};
 use mcdns_backoff::Backoff;
+use mcdns_crds::{StandingChange, StandingKey, StandingKind};
 use mcdns_model::{ClusterName, NamespacedName, RecordId, WorkloadRef, collections::SortedSet, turns::Lane};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::{Condition, Standing, StandingKind, standing::digest};
+use mcdns_crds::{Condition, Standing, StandingKind, standing::digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;

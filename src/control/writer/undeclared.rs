@@ -6,7 +6,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use mcdns_api::{StandingKey, StandingKind};
+use mcdns_crds::{StandingKey, StandingKind};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use tokio::time::Instant;

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::{Standing, StandingKey, StandingKind};
+use mcdns_crds::{Standing, StandingKey, StandingKind};
 use mcdns_model::RecordId;
 use serde_json::Value;
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use kube::Client;
-use mcdns_api::{EndpointItem, Metadata, resources::ENDPOINTS};
+use mcdns_crds::{EndpointItem, Metadata, resources::ENDPOINTS};
 use mcdns_model::check::causes;
 use serde::Serialize;
 use serde_json::json;

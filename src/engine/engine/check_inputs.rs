@@ -6,9 +6,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::Entry;
 use mcdns_dns::OwnerName;
 use mcdns_model::{ClusterName, RecordId, collections::CollectBTree as _, traffic::Probe};
+use mcdns_zone::Entry;
 
 use crate::{facts::Facts, inspect::Inspector, layer::AffectedNames, update::NameChange};
 

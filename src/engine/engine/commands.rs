@@ -6,13 +6,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_answer::{Patch, PatchError};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, InventoryReport, Timestamp,
     collections::SortedSet,
     traffic::{Confirmation, Drain, DrainStatus, Probe, ProbeFlags, ProbeResult},
 };
+use mcdns_zone::{Patch, PatchError};
 
 use super::{Engine, check_inputs::CheckInput};
 use crate::{

@@ -1,8 +1,8 @@
 //! Previews the release of a hold: releases it in a copy of the engine, and lists the names whose records change.
 
-use mcdns_answer::Snapshot;
 use mcdns_dns::{OwnerName, Rrset};
 use mcdns_model::Timestamp;
+use mcdns_zone::Snapshot;
 
 use super::Engine;
 use crate::update::NameChange;

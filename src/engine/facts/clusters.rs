@@ -9,13 +9,13 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::Levels;
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
     health::{ClusterPhase, Health, ReadinessAt},
     site::SiteName,
 };
+use mcdns_zone::Levels;
 
 use super::{CheckState, ClusterCheck};
 use crate::{

@@ -19,7 +19,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::clients::{ClientMap, ClientOptions, GeoTable, Member};
 use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterName, EndpointEntry, EndpointId, LabelSelector, NamespacedName, Object, ObjectKey, ObjectRef, RecordId,
@@ -29,6 +28,7 @@ use mcdns_model::{
     endpoint::DEFAULT_TTL,
     traffic::{Location, Policy},
 };
+use mcdns_zone::clients::{ClientMap, ClientOptions, GeoTable, Member};
 
 use self::cleared::ClearedStatuses;
 pub(crate) use self::clusters::Clusters;

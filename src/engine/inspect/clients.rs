@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_answer::clients::{ClientMap, ClientOptions};
 use mcdns_model::{
     ClusterName, NamespacedName, Resource, ResourceKind, Scope,
     check::{Finding, FindingCode, Help, Reason, Severity, shorten},
@@ -11,6 +10,7 @@ use mcdns_model::{
     command, help,
     traffic::ExternalTarget,
 };
+use mcdns_zone::clients::{ClientMap, ClientOptions};
 
 use super::Inspector;
 

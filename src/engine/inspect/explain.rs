@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_answer::{AuthoritativeZone, Negative, Outcome, QueryName};
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_model::{RecordId, collections::SortedMap};
+use mcdns_zone::{AuthoritativeZone, Negative, Outcome, QueryName};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

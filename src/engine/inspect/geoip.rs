@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use mcdns_answer::clients::GeoTable;
 use mcdns_model::{
     NamespacedName, ObjectKey, ResourceKind,
     check::{Finding, Reason, Severity},
     traffic::Policy,
 };
+use mcdns_zone::clients::GeoTable;
 
 use super::{Inspector, client_rules::severity_if_lost};
 use crate::layer::ZoneInfo;

@@ -42,8 +42,8 @@ mod zones;
 
 use std::{net::IpAddr, sync::Arc};
 
-use mcdns_answer::clients::ClientMap;
 use mcdns_model::{RecordId, view::View};
+use mcdns_zone::clients::ClientMap;
 
 pub use self::{
     drains::DrainReport,

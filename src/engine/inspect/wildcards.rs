@@ -4,12 +4,12 @@
 //! example, the host `a.b.example.com` makes `b.example.com` an empty non-terminal, so `*.example.com` answers for
 //! neither `b.example.com` nor `c.b.example.com` (RFC 4592 section 2.2.2).
 
-use mcdns_answer::{AuthoritativeZone, Zone};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, Reason, Severity},
     collections::SortedMap,
 };
+use mcdns_zone::{AuthoritativeZone, Zone};
 
 use super::Inspector;
 

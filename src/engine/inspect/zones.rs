@@ -8,9 +8,9 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::{Entry, Generation, Zone};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial};
 use mcdns_model::collections::CollectBTree as _;
+use mcdns_zone::{Entry, Generation, Zone};
 
 use super::Inspector;
 use crate::{

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_answer::{Patch, PatchError, Snapshot, ZonePatch};
 use mcdns_dns::OwnerName;
+use mcdns_zone::{Patch, PatchError, Snapshot, ZonePatch};
 
 use crate::update::NameChange;
 
@@ -84,8 +84,8 @@ fn of_zone(apex: &OwnerName, zone: ZonePatch) -> Patch {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_answer::Entry;
     use mcdns_dns::{RecordType, Rrset, Serial, Soa};
+    use mcdns_zone::Entry;
 
     use super::*;
 

@@ -12,7 +12,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::{Patch, PatchError, ZonePatch};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, Observation, RecordId, Scope, Timestamp,
@@ -20,6 +19,7 @@ use mcdns_model::{
     holders::NameMemory,
     view::View,
 };
+use mcdns_zone::{Patch, PatchError, ZonePatch};
 
 use super::{
     AffectedNames, Layer, LayerReader, LayerScope,

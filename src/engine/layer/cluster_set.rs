@@ -7,11 +7,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_answer::{Entry, ViewState, Views, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
 use mcdns_model::{
     ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, health::ClusterPhase,
 };
+use mcdns_zone::{Entry, ViewState, Views, ZonePatch};
 
 use super::{AffectedNames, Context, Layer, zones::Zones};
 use crate::{

@@ -6,9 +6,9 @@
 
 use std::fmt;
 
-use mcdns_answer::Entry;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::check::Reason;
+use mcdns_zone::Entry;
 
 use super::{LayerReader, claims::Claimant, compute::WantedContent, presence::Presence, zones::ZoneInfo};
 

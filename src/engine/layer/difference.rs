@@ -3,12 +3,12 @@
 //! This file *composes* each name that may have changed, which builds its content from all sources. It compares the
 //! result with the snapshot, and applies only the differences.
 
-use mcdns_answer::{Entry, Levels, Patch, Zone, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa};
 use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
     shared::Recent,
 };
+use mcdns_zone::{Entry, Levels, Patch, Zone, ZonePatch};
 
 use super::{
     AffectedNames, Layer, LayerReader,

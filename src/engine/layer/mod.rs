@@ -74,7 +74,6 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use mcdns_answer::{Snapshot, Views};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     RecordId,
@@ -82,6 +81,7 @@ use mcdns_model::{
     holders::ViewHolders,
     view::View,
 };
+use mcdns_zone::{Snapshot, Views};
 
 pub(crate) use self::{
     all::Layers,

@@ -6,7 +6,6 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_answer::Snapshot;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName, RecordId,
@@ -15,6 +14,7 @@ use mcdns_model::{
     steering::ClusterTarget,
     traffic::{NameAnswers, RuleAnswers, SteeredName},
 };
+use mcdns_zone::Snapshot;
 
 use super::{
     AffectedNames, Context, LayerReader,

@@ -10,10 +10,10 @@ mod routing;
 
 use std::{net::IpAddr, ops::Deref, sync::Arc};
 
-use mcdns_answer::{Snapshot, Views, clients::ClientMap};
 use mcdns_dns::OwnerName;
 use mcdns_model::RecordId;
 use mcdns_plan::RoutedSet;
+use mcdns_zone::{Snapshot, Views, clients::ClientMap};
 
 pub use self::{
     annotations::NameAnnotations,

@@ -12,7 +12,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_address};
 use mcdns_model::{
     ObjectKey, RecordId,
@@ -22,6 +21,7 @@ use mcdns_model::{
     view::{View, is_private},
 };
 use mcdns_plan::{WantedName, level};
+use mcdns_zone::AuthoritativeZone;
 
 use super::ServedView;
 use crate::{
@@ -151,7 +151,7 @@ impl ServedView<'_> {
         for change in &own.changes {
             let cause = update.causes.of(&change.owner);
             note(&mut changed, &change.apex, [change.owner.clone()], &cause);
-            let climb = |entry: &Option<mcdns_answer::Entry>| entry.as_ref().and_then(|entry| entry.climb);
+            let climb = |entry: &Option<mcdns_zone::Entry>| entry.as_ref().and_then(|entry| entry.climb);
             if climb(&change.before) != climb(&change.after) {
                 let levels = self.authoritative(&change.apex).map(|zone| zone.levels_below(&change.owner));
                 note(&mut changed, &change.apex, levels.unwrap_or_default(), &cause);
@@ -183,7 +183,7 @@ impl ServedView<'_> {
                 continue;
             }
             let object = Arc::new(event.key.clone());
-            let climb = |entry: &Option<mcdns_answer::Entry>| entry.as_ref().and_then(|entry| entry.climb);
+            let climb = |entry: &Option<mcdns_zone::Entry>| entry.as_ref().and_then(|entry| entry.climb);
             if climb(&change.before) != climb(&change.after) {
                 let levels = self.authoritative(&change.apex).map(|zone| zone.levels_below(&change.owner));
                 losses.extend(levels.into_iter().flatten().map(|level| (level, object.clone())));

@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use mcdns_answer::{
-    clients::{ClientMap, Position},
-    drain_position, explain_steering,
-};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     NamespacedName,
     traffic::{AddressVerdict, Affinity, Family, Policy, Pool, PoolState, Probe},
+};
+use mcdns_zone::{
+    clients::{ClientMap, Position},
+    drain_position, explain_steering,
 };
 
 use super::{WorkloadReport, client_rules::LAST_POSITION};

@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use mcdns_answer::{Snapshot, Zone};
 use mcdns_dns::{RecordType, Rrset, Serial, Soa, display_rdata};
 use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Setup, Simulator};
 use mcdns_model::{
@@ -19,6 +18,7 @@ use mcdns_model::{
     traffic::{AddressVerdict, Drain, ProbeResult},
     view::{View, parse_annotation},
 };
+use mcdns_zone::{Snapshot, Zone};
 use proptest::{
     collection::vec,
     prelude::*,

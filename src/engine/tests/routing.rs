@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::{QueryName, explain_steering};
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::Routing;
+use mcdns_zone::{QueryName, explain_steering};
 use rstest::rstest;
 
 use crate::federation::{Federation, base_objects, dns_endpoint, entry, gone, ingress_record, with_static};

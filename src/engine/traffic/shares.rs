@@ -3,11 +3,11 @@
 //! Shares are computed, not measured. If each answer has one pool, the shares follow the weights. Otherwise they
 //! follow the number of addresses, because clients pick among those. Each address family is divided by itself.
 
-use mcdns_answer::clients::{HashedLocation, Position, Proximity};
 use mcdns_model::{
     collections::SortedMap,
     traffic::{Decision, Family, Pool},
 };
+use mcdns_zone::clients::{HashedLocation, Position, Proximity};
 
 use super::{
     AudienceResult,

@@ -7,9 +7,9 @@
 //! The weak digest adds up FNV-1a hashes. A change near the end of an entry moves such a hash by one of very few
 //! amounts, so two changes can cancel out. The strong digest passes each hash through `SipHash` first.
 
-use mcdns_answer::{AuthoritativeZone, Entry, Levels, Snapshot};
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{collections::SortedMap, zone_serial::ZoneDigest};
+use mcdns_zone::{AuthoritativeZone, Entry, Levels, Snapshot};
 use siphasher::sip128::SipHasher13;
 
 use super::{NameChange, Update};

@@ -7,9 +7,9 @@ mod digest;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_answer::{Entry, Patch, PatchError};
 use mcdns_dns::OwnerName;
 use mcdns_model::{ObjectKey, Observation, RecordId, ResourceKind, collections::SortedSet};
+use mcdns_zone::{Entry, Patch, PatchError};
 
 pub(crate) use self::causes::{Event, cause};
 pub use self::{

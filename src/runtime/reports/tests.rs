@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mcdns_model::{ObjectKey, Timestamp};
-use mcdns_report::{COPY_NAME, Objects, Planner, Reader};
+use mcdns_sites::report::{COPY_NAME, Objects, Planner, Reader};
 
 use super::*;
 

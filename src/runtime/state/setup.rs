@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use mcdns_catalog::{Catalog, read_note};
 use mcdns_engine::{DeletionGuard, Engine, FailbackRole};
 use mcdns_model::{Observation, Timestamp, collections::SortedMap, hold::PublisherHolds, site::SiteOptions};
 use mcdns_serve::SnapshotStore;
@@ -12,6 +11,7 @@ use mcdns_state::HistoryLimits;
 use super::{AddressWait, ClientInputs, Role, State, withhold_zones};
 use crate::{
     Change, Commit, OpenState, Overlay, SourceEvent,
+    catalog::{Catalog, read_note},
     journal::{
         CORDONS_NOTE, Journal, LISTS_NOTE, MEMORY_NOTE, PUBLISHER_HOLDS_NOTE, SITES_NOTE, TRAFFIC_NOTE,
         saved_site_reports,

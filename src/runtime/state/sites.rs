@@ -37,7 +37,7 @@ impl State {
     }
 
     /// For each kind of object in each cluster that has not been read since startup, the report sequence number from
-    /// which its data dates. The report writer passes it to [`mcdns_report::Planner::set_list_versions`].
+    /// which its data dates. The report writer passes it to [`mcdns_sites::report::Planner::set_list_versions`].
     pub(crate) fn report_dates(&self) -> SortedMap<ListId, u64> {
         self.reports.dates()
     }

@@ -18,7 +18,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::Snapshot;
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_engine::{DeletionGuard, Engine, zone_digest};
 use mcdns_model::{
@@ -32,6 +31,7 @@ use mcdns_runtime::{
 };
 use mcdns_serve::{Condition, SnapshotStore};
 use mcdns_state::{HistoryLimits, StateDirectory};
+use mcdns_zone::Snapshot;
 use proptest::{prelude::*, test_runner::FileFailurePersistence};
 use support::federation::{Federation, Shape};
 

@@ -73,7 +73,7 @@ pub struct Totals {
     /// Over QUIC.
     pub quic: TransportTotals,
     /// Answers of each zone over all transports, by
-    /// [`AuthoritativeZone::tag`](mcdns_answer::AuthoritativeZone::tag).
+    /// [`AuthoritativeZone::tag`](mcdns_zone::AuthoritativeZone::tag).
     pub zones: BTreeMap<u64, ZoneTotals>,
     /// Answers of zones for which a thread's table had no room.
     pub other_zones: ZoneTotals,

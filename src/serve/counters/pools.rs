@@ -13,8 +13,8 @@ use std::{
     },
 };
 
-use mcdns_answer::EncodedPool;
 use mcdns_model::ClusterName;
+use mcdns_zone::EncodedPool;
 
 use super::increment;
 

@@ -15,13 +15,13 @@ use std::{
     thread,
 };
 
-use mcdns_answer::{
+use mcdns_dns::OwnerName;
+use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
+use mcdns_zone::{
     Snapshot,
     assembly::{apex_of, assemble},
     master::{read, refuse_includes},
 };
-use mcdns_dns::OwnerName;
-use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
 
 fn main() -> io::Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();

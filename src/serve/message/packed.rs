@@ -5,8 +5,8 @@
 //! pointer to an earlier copy of the same labels. Only types of RFC 1035 allow that (RFC 3597 section 4). CNAME is left
 //! out: its target is read from the message as the next name of the chain.
 
-use mcdns_answer::EncodedRrset;
 use mcdns_dns::RecordType;
+use mcdns_zone::EncodedRrset;
 
 use super::{Message, Owner, Section, pointer_to};
 use crate::{

@@ -34,8 +34,8 @@ use std::{
 };
 
 use exchange::{Acknowledged, Failure, send_notify};
-use mcdns_answer::Zone;
 use mcdns_dns::{OwnerName, Soa};
+use mcdns_zone::Zone;
 use tokio::{
     runtime,
     sync::{Semaphore, watch},

@@ -14,8 +14,8 @@
 //! which the zone's apex starts in that name. A *packed* message is being rewritten with compressed RDATA, because it
 //! did not fit.
 
-use mcdns_answer::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone};
 use mcdns_dns::RecordType;
+use mcdns_zone::{AuthoritativeZone, EncodedRrset, Negative, Outcome, QueryName, Requester, Snapshot, Zone};
 
 use super::Scratch;
 use crate::{

@@ -6,8 +6,8 @@
 
 use std::net::IpAddr;
 
-use mcdns_answer::{AuthoritativeZone, ClientView, Requester, Views};
 use mcdns_dns::RecordType;
+use mcdns_zone::{AuthoritativeZone, ClientView, Requester, Views};
 
 use super::chain::{Chain, Step};
 use crate::{rcode::SERVFAIL, request::HEADER};

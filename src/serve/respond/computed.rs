@@ -9,11 +9,11 @@
 
 use std::net::IpAddr;
 
-use mcdns_answer::{
+use mcdns_dns::{RecordType, Ttl};
+use mcdns_zone::{
     AuthoritativeZone, Chosen, Elsewhere, Negative, OtherQuestion, OtherZone, Outcome, Part, QueryName, RecordRef,
     Records, Requester, Snapshot, Verdict, Window, Zone,
 };
-use mcdns_dns::{RecordType, Ttl};
 
 use super::{
     Scratch,

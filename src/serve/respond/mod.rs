@@ -28,8 +28,8 @@ mod update;
 use std::sync::Arc;
 
 use chain::Chain;
-use mcdns_answer::{QueryName, Records, Requester, Snapshot};
 use mcdns_dns::RecordType;
+use mcdns_zone::{QueryName, Records, Requester, Snapshot};
 use slow_path::Request;
 use steered::Steering;
 
@@ -74,7 +74,7 @@ pub struct Reply<'a> {
     pub truncated: bool,
     /// The type in the question; 0 if no question could be read.
     pub record_type: RecordType,
-    /// The zone that the name belongs to, as [`AuthoritativeZone::tag`](mcdns_answer::AuthoritativeZone::tag); 0
+    /// The zone that the name belongs to, as [`AuthoritativeZone::tag`](mcdns_zone::AuthoritativeZone::tag); 0
     /// if there is none.
     pub zone: u64,
     /// Identifies the RRset that answers (the last of a chain; the name servers of a referral) among all current ones;

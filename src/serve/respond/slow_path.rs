@@ -20,8 +20,8 @@
 //! If the request has an OPT record, so has the answer (RFC 6891 section 7); the question is repeated if it could be
 //! read.
 
-use mcdns_answer::{Requester, Snapshot};
 use mcdns_dns::RecordType;
+use mcdns_zone::{Requester, Snapshot};
 
 use super::{Answer, Chain, Reply, Responder, is_meta_type};
 use crate::{

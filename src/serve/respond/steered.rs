@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::{AuthoritativeZone, Chooser, Chosen, EncodedRrset, Negative, Outcome, Requester, Snapshot, Steered};
 use mcdns_dns::RecordType;
+use mcdns_zone::{AuthoritativeZone, Chooser, Chosen, EncodedRrset, Negative, Outcome, Requester, Snapshot, Steered};
 
 use super::{
     Scratch,

@@ -3,7 +3,7 @@
 //! Resolvers send this option so that the answer can depend on the client's location. It matters for *steered* names,
 //! whose answer a traffic policy chooses for each query.
 
-use mcdns_answer::{Chosen, Requester, Zone};
+use mcdns_zone::{Chosen, Requester, Zone};
 
 use super::{Answer, Chain, Reply, Request, Responder};
 use crate::{

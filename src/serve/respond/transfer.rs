@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::{AuthoritativeZone, Zone, ZoneDifference};
 use mcdns_dns::{RecordType, Serial};
+use mcdns_zone::{AuthoritativeZone, Zone, ZoneDifference};
 
 use super::{Answer, Reply, Responder, slow_path::Request};
 use crate::{

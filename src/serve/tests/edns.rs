@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use mcdns_answer::Snapshot;
 use mcdns_serve::{Client, Clock, Condition, CookieSecrets, ListenerOptions, Policy, Responder, Transport};
+use mcdns_zone::Snapshot;
 use rstest::rstest;
 
 use crate::support::{client, query, reply, show, snapshot, with_edns};

@@ -6,12 +6,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_answer::{Patch, Zone, ZonePatch};
 use mcdns_dns::{Serial, Soa};
 use mcdns_serve::{
     Algorithm, Client, Key, KeyRing, Listener, NotifyTotals, Policy, PolicyStore, Responder, Secondary, Server,
     SnapshotStore, Transport, ZonePolicy,
 };
+use mcdns_zone::{Patch, Zone, ZonePatch};
 
 use crate::support::{name, show, snapshot};
 

@@ -5,8 +5,8 @@
 //! the next wider name.
 
 use hickory_proto::op::Message;
-use mcdns_answer::Snapshot;
 use mcdns_serve::{CookieSecrets, Policy, Responder, Transport};
+use mcdns_zone::Snapshot;
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use crate::support::{client, query, reply, snapshot, with_edns};

@@ -8,10 +8,10 @@ use hickory_proto::{
     op::{Edns, Message, MessageType, OpCode, Query, ResponseCode},
     rr::{Name, RecordType as Kind},
 };
-use mcdns_answer::{Patch, Snapshot};
 use mcdns_dns::Serial;
 use mcdns_serve::{Answer, Client, Clock, ListenerOptions, Policy, Responder, Transport};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
+use mcdns_zone::{Patch, Snapshot};
 
 use crate::fuzz::signed::{signed, unsigned_types};
 

@@ -2,9 +2,9 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use mcdns_answer::Snapshot;
 use mcdns_model::view::View;
 use mcdns_serve::{Client, Policy, Responder, Transport};
+use mcdns_zone::Snapshot;
 
 use crate::{
     steering::{WEIGHTED, steer},

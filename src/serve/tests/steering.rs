@@ -16,11 +16,6 @@ use std::{
 };
 
 use hickory_proto::op::{Message, ResponseCode};
-use mcdns_answer::{
-    Snapshot,
-    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
-    explain_steering,
-};
 use mcdns_dns::{RecordType, Rrset, Serial};
 use mcdns_model::traffic::{
     Affinity, AnswerPool, ClientMatch, ClientRule, Location, NameAnswers, RuleAnswer, RuleAnswers, Selection, Stage,
@@ -28,6 +23,11 @@ use mcdns_model::traffic::{
 };
 use mcdns_serve::{Client, Counters, Policy, Responder, SnapshotStore, Transport};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
+use mcdns_zone::{
+    Snapshot,
+    clients::{ClientMap, ClientNetwork, ClientOptions, Coordinates, GeoTableBuilder},
+    explain_steering,
+};
 use proptest::prelude::*;
 use rstest::rstest;
 

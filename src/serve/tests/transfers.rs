@@ -12,11 +12,11 @@ use std::{
 };
 
 use hickory_proto::op::Message;
-use mcdns_answer::Entry;
 use mcdns_dns::{RecordType, Rrset, Serial};
 use mcdns_serve::{
     AccessList, Answer, Client, Listener, Policy, PolicyStore, Responder, Server, SnapshotStore, Transport, ZonePolicy,
 };
+use mcdns_zone::Entry;
 use proptest::{collection::vec, prelude::*};
 
 use crate::{

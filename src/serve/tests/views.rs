@@ -5,16 +5,16 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use mcdns_answer::{
-    Patch, Snapshot,
-    clients::{ClientNetwork, ClientOptions},
-};
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ObjectKey, Observation, Resource, ResourceKind,
     discovery::{ClusterSetOptions, DiscoveryOptions, ImportedPort, McsFact, SourceKind},
 };
 use mcdns_serve::{Client, Policy, Responder, Transport};
+use mcdns_zone::{
+    Patch, Snapshot,
+    clients::{ClientNetwork, ClientOptions},
+};
 
 use crate::support::{lines, name, query, reply, show, with_edns, zone};
 

@@ -27,8 +27,8 @@ use std::{
     },
 };
 
-use mcdns_answer::{AuthoritativeZone, ZoneDifference};
 use mcdns_dns::{OwnerName, Serial, Soa};
+use mcdns_zone::{AuthoritativeZone, ZoneDifference};
 
 use super::PublishedZones;
 

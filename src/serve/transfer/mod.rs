@@ -24,8 +24,8 @@ use std::{fmt, sync::Arc};
 
 use encode::Names;
 use history::Permit;
-use mcdns_answer::{AuthoritativeZone, ZoneDifference};
 use mcdns_dns::Serial;
+use mcdns_zone::{AuthoritativeZone, ZoneDifference};
 use records::Records;
 
 use crate::{clock::Clock, request::HEADER, tsig::Signer, wire::AA};

@@ -12,8 +12,8 @@ use std::{
     },
 };
 
-use mcdns_answer::AuthoritativeZone;
 use mcdns_dns::OwnerName;
+use mcdns_zone::AuthoritativeZone;
 
 /// By apex, the published generation for each split-horizon view, or a single entry if there are no views. The list is
 /// empty while nothing is published.

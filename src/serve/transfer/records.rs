@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::{AuthoritativeZone, ZoneCursor, ZoneDifference};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, record_ttl};
+use mcdns_zone::{AuthoritativeZone, ZoneCursor, ZoneDifference};
 
 use crate::request::CLASS_IN;
 

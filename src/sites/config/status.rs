@@ -146,8 +146,8 @@ fn domain_key(engine: &Engine, domain: &str) -> ObjectKey {
 mod tests {
     use std::time::Duration;
 
+    use crate::report::{Objects, Planner, Reader};
     use mcdns_model::{RecordId, RecordKind, Timestamp, site, traffic::HealthView};
-    use mcdns_report::{Objects, Planner, Reader};
     use serde_json::json;
 
     use super::*;

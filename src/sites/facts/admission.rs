@@ -14,7 +14,8 @@ use mcdns_model::{
     report::SiteReport,
     site::{Link, SiteRole, Statement, StatementKey, facts},
 };
-use mcdns_report::{ENTRIES_PER_SHARD, MAX_AGENT_EXPORTS, MAX_HISTORY, export_count, shard_limit};
+
+use crate::report::{ENTRIES_PER_SHARD, MAX_AGENT_EXPORTS, MAX_HISTORY, export_count, shard_limit};
 
 /// The limit of entries that an agent's report may list as removed in a mass deletion.
 const MAX_LOST: usize = 4 * MAX_AGENT_EXPORTS;

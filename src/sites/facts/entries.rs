@@ -20,10 +20,12 @@ use mcdns_model::{
     report::{Entry, ListId, ListState, Shard, SiteReport},
     site::{Link, SiteName, SiteRole, facts::Statement},
 };
-use mcdns_report::{decode_entry, encode_entry, take_large_loss};
 
 use super::loss_evidence::{self, LossEvidence, RemovalCause};
-use crate::Roster;
+use crate::{
+    Roster,
+    report::{decode_entry, encode_entry, take_large_loss},
+};
 
 /// The size limit for a held entry that a server copies into its own report.
 const MAX_HELD_ENTRY_BYTES: usize = 64 << 10;

@@ -12,9 +12,12 @@ use mcdns_model::{
     collections::{SortedMap, StableSort as _},
     site::{Link, Links, SiteName, SiteRole},
 };
-use mcdns_report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Version, shard_limit};
 
-use crate::{SiteEvent, facts::admit};
+use crate::{
+    SiteEvent,
+    facts::admit,
+    report::{COPY_NAME, ENTRIES_PER_SHARD, Encoded, Objects, Reader, Version, shard_limit},
+};
 
 /// The copies of one site's report at all servers, within one epoch.
 #[derive(Debug)]

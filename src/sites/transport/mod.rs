@@ -22,9 +22,11 @@ use mcdns_model::{
     report::SiteReport,
     site::{Contact, Links, SiteName},
 };
-use mcdns_report::{Objects, Version};
 
-use crate::SiteEvent;
+use crate::{
+    SiteEvent,
+    report::{Objects, Version},
+};
 use copies::ReportCopies;
 use liveness::{Clocks, Liveness};
 use own_report::OwnReport;

@@ -8,7 +8,8 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{report::SiteReport, site::SiteName};
-use mcdns_report::has_kept_entries;
+
+use crate::report::has_kept_entries;
 
 /// The version of a server's report that another site has received. That site writes it to its heartbeat Lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

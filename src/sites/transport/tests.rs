@@ -5,9 +5,9 @@ use mcdns_model::{
     report::Entry,
     site::{Contact, Link, SiteHeader, SiteRole},
 };
-use mcdns_report::{COPY_NAME, Encoded, Planner, Reader};
 
 use super::*;
+use crate::report::{COPY_NAME, Encoded, Planner, Reader};
 
 /// A replica of `ohio`, which is linked with the server `tokyo` and the agent `factory`.
 struct Replica {

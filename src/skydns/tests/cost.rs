@@ -1,8 +1,8 @@
 //! Tests that a query visits few keys, even if its name has very many keys below it. Each visited key is one step.
 
-use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone as _, Part, QueryName, Records, Verdict};
 use mcdns_dns::{OwnerName, RecordType, Serial};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
+use mcdns_zone::{Elsewhere, OtherQuestion, OtherZone as _, Part, QueryName, Records, Verdict};
 
 const KEY_COUNT: usize = 100_000;
 /// A type that no key has (RFC 8659).

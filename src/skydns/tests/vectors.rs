@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use mcdns_answer::{Elsewhere, OtherQuestion, OtherZone, Part, QueryName, RecordRef, Records, Verdict};
 use mcdns_dns::{OwnerName, RecordType, Serial, display_rdata, parse_rdata_text};
 use mcdns_skydns::{Keys, LeaseLimits, Prefix, SkyDnsZone};
+use mcdns_zone::{Elsewhere, OtherQuestion, OtherZone, Part, QueryName, RecordRef, Records, Verdict};
 
 const VECTORS: &str = include_str!("vectors.txt");
 /// The time of every question.

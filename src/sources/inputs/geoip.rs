@@ -13,10 +13,10 @@ use std::{
 
 use futures::future::BoxFuture;
 use maxminddb::{Reader, WithinOptions};
-use mcdns_answer::clients::{ClientOptions, GeoTable, GeoTableBuilder};
 use mcdns_config::Settings;
 use mcdns_model::check::{Finding, Reason};
 use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus};
+use mcdns_zone::clients::{ClientOptions, GeoTable, GeoTableBuilder};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use self::record::{Place, Record};
@@ -188,8 +188,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     use maxminddb_writer::{Database, metadata::IpVersion, paths::IpAddrWithMask};
-    use mcdns_answer::clients::ClientMap;
     use mcdns_model::geography::Country;
+    use mcdns_zone::clients::ClientMap;
     use serde_json::{Value, json};
 
     use super::*;

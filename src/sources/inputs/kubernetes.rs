@@ -10,8 +10,8 @@ mod tests;
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use futures::future::{BoxFuture, OptionFuture};
-use mcdns_api::StandingKind;
 use mcdns_config::Settings;
+use mcdns_crds::StandingKind;
 use mcdns_model::{
     ClusterName, ResourceKind,
     check::{Cause, Finding},
@@ -77,12 +77,12 @@ impl KubernetesSource {
         karmada: Option<kube::Client>,
         settings: &Settings,
         recovered: RecoveredObjects,
-        saved_report: Option<&mcdns_report::Objects>,
+        saved_report: Option<&mcdns_sites::report::Objects>,
         listener: impl Fn(Option<KubernetesBatch>, &Report) + Send + Sync + 'static,
     ) -> (Self, SourceEvent) {
         let kubernetes = &settings.kubernetes;
         let discovery = settings.discovery_options();
-        let mut reader = saved_report.map(|_| mcdns_report::Reader::new(&kubernetes.lease_name.value));
+        let mut reader = saved_report.map(|_| mcdns_sites::report::Reader::new(&kubernetes.lease_name.value));
         // A damaged saved report is ignored, because the host's version replaces it as soon as the host has been read.
         let saved = reader.as_mut().zip(saved_report).and_then(|(reader, saved)| reader.read(saved).ok()?);
         let tracks_unread = reader.is_none() && !discovery_resources(&discovery).is_empty();

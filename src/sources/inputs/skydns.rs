@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use mcdns_answer::OtherZone;
 use mcdns_config::SkyDnsSettings;
 use mcdns_dns::Serial;
 use mcdns_engine::HoldSummary;
 use mcdns_model::check::{Finding, FindingCode, Reason};
 use mcdns_runtime::{Change, Source, SourceEvent, SourceId, SourceStatus, changed, now};
 use mcdns_skydns::{LeaseLimits, Prefix};
+use mcdns_zone::OtherZone;
 use tokio::sync::watch;
 
 use super::{OpenError, context};
@@ -24,7 +24,9 @@ pub struct SkyDnsSource {
 impl SkyDnsSource {
     /// Opens the source if the settings have endpoints. Until etcd answers, its zones give SERVFAIL.
     pub fn launch(settings: &SkyDnsSettings) -> Result<Option<(Self, SourceEvent)>, OpenError> {
-        let Some(options) = options(settings, Serial(mcdns_catalog::unix_seconds(now()))) else { return Ok(None) };
+        let Some(options) = options(settings, Serial(mcdns_runtime::catalog::unix_seconds(now()))) else {
+            return Ok(None);
+        };
         let follower = skydns::open(options).map_err(context("SkyDNS keys cannot be watched"))?;
         let mut source = Self { states: follower.states(), follower };
         let first = source.event();

@@ -10,7 +10,6 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_answer::assembly;
 use mcdns_config::{Settings, ZoneSettings};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Options, StaticZone, ZoneOptions};
@@ -19,6 +18,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap},
 };
 use mcdns_runtime::{Change, Gap, OpenState, Source, SourceEvent, SourceId, SourceStatus};
+use mcdns_zone::assembly;
 
 use super::{OpenError, hosts_file};
 use crate::master_file::{

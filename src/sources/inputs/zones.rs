@@ -6,7 +6,6 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use mcdns_answer::{AuthoritativeZone, PatchError};
 use mcdns_config::Settings;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
@@ -14,6 +13,7 @@ use mcdns_model::{
     collections::SortedMap,
 };
 use mcdns_runtime::{Change, Note, OpenState, Source, SourceEvent, SourceId, SourceStatus, error_chain, faults};
+use mcdns_zone::{AuthoritativeZone, PatchError};
 
 use super::{OpenError, context};
 use crate::master_file::{

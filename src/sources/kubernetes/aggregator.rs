@@ -45,7 +45,7 @@ use mcdns_model::{
     health::ProbeOutcome,
     report::{Lists, TRAFFIC_CONDITION},
 };
-use mcdns_report::{Unusable, Version};
+use mcdns_sites::report::{Unusable, Version};
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, MissedTickBehavior},

@@ -5,10 +5,9 @@
 
 use std::time::Instant;
 
-use mcdns_api::StandingChange;
+use mcdns_crds::StandingChange;
 use mcdns_model::{ClusterName, InventoryReport, Observation, health::Verdict, report::Lists};
-use mcdns_report::Version;
-use mcdns_sites::operations::Sightings;
+use mcdns_sites::{operations::Sightings, report::Version};
 use tokio::sync::mpsc;
 
 use super::{Progress, aggregator::Removal};

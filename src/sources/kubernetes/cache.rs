@@ -17,7 +17,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_api::{StandingChange, StandingKind};
+use mcdns_crds::{StandingChange, StandingKind};
 use mcdns_model::{
     Interner, Object, ObjectKey, Observation, ResourceKind, Scope,
     check::{Finding, Retained, Severity},

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use mcdns_api::StandingKind;
+use mcdns_crds::StandingKind;
 use mcdns_model::{
     ClusterName, Object, ObjectKey, ResourceKind, Scope,
     collections::{SortedMap, SortedSet},

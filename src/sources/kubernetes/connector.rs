@@ -16,9 +16,9 @@ use std::{
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
-use mcdns_api::token::Validity;
 use mcdns_backoff::Backoff;
 use mcdns_config::TokenFile;
+use mcdns_crds::token::Validity;
 use mcdns_model::{ClusterName, Inventory, discovery::InventoryOptions};
 use serde::Deserialize as _;
 use serde_json::{Value, json};

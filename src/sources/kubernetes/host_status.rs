@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use mcdns_api::ClusterDns;
+use mcdns_crds::ClusterDns;
 use mcdns_model::{
     ClusterName, Endpoint, EndpointsFact, LoadBalancerItem, Object, ObjectKey, Observation, Resource, ResourceKind,
     collections::SortedMap, traffic::ReportedPool,

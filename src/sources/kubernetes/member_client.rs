@@ -18,8 +18,8 @@ use kube::{
     client::Body,
     config::{AuthInfo, ExecConfig},
 };
-use mcdns_api::has_valid_port;
 use mcdns_config::TokenFile;
+use mcdns_crds::has_valid_port;
 use mcdns_kube_client::{client_with, kubeconfig::parse, proxy, tls};
 use mcdns_model::{Inventory, collections::SortedMap, discovery::InventoryOptions, text};
 use tower::BoxError;

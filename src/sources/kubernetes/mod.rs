@@ -60,9 +60,9 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::StandingKind;
-pub use mcdns_api::token::Validity;
 use mcdns_config::TokenFile;
+use mcdns_crds::StandingKind;
+pub use mcdns_crds::token::Validity;
 use mcdns_model::{
     ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Finding, collections::SortedMap,
     discovery::DiscoveryOptions, report::Lists,
@@ -169,7 +169,7 @@ pub struct Kubernetes {
     token_files: Vec<TokenFile>,
     recovered: SortedMap<ObjectKey, Arc<Object>>,
     connect: Option<Connect>,
-    report_reader: Option<mcdns_report::Reader>,
+    report_reader: Option<mcdns_sites::report::Reader>,
     is_site: bool,
 }
 
@@ -260,7 +260,7 @@ impl Kubernetes {
     }
 
     /// Also follows the site's report.
-    pub(crate) fn with_report(self, report_reader: Option<mcdns_report::Reader>) -> Self {
+    pub(crate) fn with_report(self, report_reader: Option<mcdns_sites::report::Reader>) -> Self {
         Self { report_reader, ..self }
     }
 

@@ -6,12 +6,12 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_api::report::{KIND, SiteReportSpec, path};
+use mcdns_crds::report::{KIND, SiteReportSpec, path};
 use mcdns_model::{
     check::{Finding, Reason},
     report::SiteReport,
 };
-use mcdns_report::{Objects, Reader, Unusable, Version, is_report_object};
+use mcdns_sites::report::{Objects, Reader, Unusable, Version, is_report_object};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 //! module reads the current state of those fields from a watched object, as a [`Standing`]: their digest and last field
 //! manager.
 
-use mcdns_api::{Standing, StandingKey, StandingKind};
+use mcdns_crds::{Standing, StandingKey, StandingKind};
 use mcdns_dns::Serial;
 use mcdns_model::{ObjectKey, RESTORE_LABEL, RecordId, zone_serial::PublishedSerial};
 use serde_json::Value;
@@ -55,7 +55,7 @@ fn after_restore(published: &str, metadata: &Value) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use mcdns_api::standing::digest;
+    use mcdns_crds::standing::digest;
     use mcdns_model::zone_serial::ZoneDigest;
     use serde_json::json;
 

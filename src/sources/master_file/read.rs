@@ -9,13 +9,13 @@ use std::{
     time::SystemTime,
 };
 
-use mcdns_answer::{assembly, master};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{Finding, FindingCode},
     collections::{SortedMap, StableSort as _},
     text::{DecodeError, check_lines, decode},
 };
+use mcdns_zone::{assembly, master};
 
 use super::{Reading, Signing, Versions, file_version};
 use crate::directory::file::{self, MAX_FILE};

@@ -5,10 +5,10 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use mcdns_answer::assembly::ZoneContents;
 use mcdns_config::DnssecSettings;
 use mcdns_dns::OwnerName;
 use mcdns_model::check::{Finding, Reason};
+use mcdns_zone::assembly::ZoneContents;
 
 use super::Reading;
 use crate::inputs::{OpenError, context};

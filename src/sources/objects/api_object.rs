@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use mcdns_api::policy::LastValid;
+use mcdns_crds::policy::LastValid;
 use mcdns_model::{
     Object, ObjectKey, Observation, RESTORE_LABEL, Resource, ResourceKind, Restored, Scope,
     check::{Finding, Reason, Retained, Severity, shorten},

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_api::{StandingKind, resources};
+use mcdns_crds::{StandingKind, resources};
 use mcdns_model::{
     EndpointFamily, LabelSelector, ObjectKey, ResourceKind, Scope, check::suggestion, collections::CollectBTree as _,
     discovery::DiscoveryOptions,
@@ -27,7 +27,7 @@ use super::{
 const DNS: &str = resources::DOMAINS.group;
 const DNS_VERSIONS: &[&str] = &[resources::DOMAINS.api_version];
 const TRAFFIC: &str = resources::POLICIES.group;
-const TRAFFIC_VERSIONS: &[&str] = &[mcdns_api::traffic::API_VERSION];
+const TRAFFIC_VERSIONS: &[&str] = &[mcdns_crds::traffic::API_VERSION];
 const CORE_VERSIONS: &[&str] = &[resources::CLUSTERS.api_version, "core.kubefed.io/v1alpha1"];
 const TYPES_VERSIONS: &[&str] = &[resources::FEDERATED_SERVICES.api_version, "types.kubefed.io/v1alpha1"];
 pub(super) const SLICE_VERSIONS: &[&str] = &["discovery.k8s.io/v1", "discovery.k8s.io/v1beta1"];
@@ -455,7 +455,7 @@ pub(super) fn recognise(api_version: &str, kind: &str) -> Recognised {
     }
     // A dump of the host cluster's objects can contain `SiteReport` objects. Ignore them rather than report a misspelt
     // kind.
-    if ![DNS, TRAFFIC].contains(&group) || kind == mcdns_api::report::KIND {
+    if ![DNS, TRAFFIC].contains(&group) || kind == mcdns_crds::report::KIND {
         return Recognised::Unknown;
     }
     let kinds = RESOURCES.iter().filter(|row| row.is_in_group(group)).map(ResourceType::kind_name);

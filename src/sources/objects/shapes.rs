@@ -214,9 +214,9 @@ mod tests {
 
     #[test]
     fn every_field_of_the_crds_is_known() {
-        for definition in mcdns_api::crd::crds() {
+        for definition in mcdns_crds::crd::crds() {
             let kind = definition["spec"]["names"]["kind"].as_str().expect("a kind");
-            if [mcdns_api::report::KIND, mcdns_api::site::KIND].contains(&kind) {
+            if [mcdns_crds::report::KIND, mcdns_crds::site::KIND].contains(&kind) {
                 continue;
             }
             let resource = RESOURCES.iter().find(|resource| resource.kind_name() == kind).expect("a resource");

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use mcdns_answer::OtherZone as _;
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_model::{
     check::{Finding, FindingCode, causes},
@@ -13,6 +12,7 @@ use mcdns_model::{
     hold::{Threshold, skydns_checksum},
 };
 use mcdns_skydns::{Fault, Keys, Lease, LeaseLimits, Prefix, Revision, SkyDnsZone};
+use mcdns_zone::OtherZone as _;
 
 use super::{Freshness, OpenError, Released, State};
 

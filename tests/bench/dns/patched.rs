@@ -16,9 +16,9 @@ use std::{
 };
 
 use anyhow::{Context, bail};
-use mcdns_answer::{Entry, Patch, Snapshot, ZonePatch, assembly, master};
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_serve::{Listener, PolicyStore, Server, SnapshotStore};
+use mcdns_zone::{Entry, Patch, Snapshot, ZonePatch, assembly, master};
 
 use super::{
     Zone,
@@ -97,7 +97,7 @@ pub(crate) fn serve(file: &Path, address: SocketAddr, rate: u32) -> anyhow::Resu
         .load()
         .zone(&apex)
         .into_iter()
-        .flat_map(mcdns_answer::Zone::entries)
+        .flat_map(mcdns_zone::Zone::entries)
         .filter(|(_, entry)| has_addresses(entry))
         .collect();
     if entries.is_empty() {

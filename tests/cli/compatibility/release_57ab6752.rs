@@ -1,7 +1,7 @@
 //! Checks the saved linked site of release 57ab6752.
 
 use mcdns_engine::Memory;
-use mcdns_report::{Objects, Reader, encode_entry};
+use mcdns_sites::report::{Objects, Reader, encode_entry};
 use serde_json::{Map, Value, json};
 use support::api_server::Fault;
 

@@ -2,7 +2,7 @@
 
 use mcdns_engine::{Memory, SharedHolds, TrafficMemory};
 use mcdns_model::{report::Entry, site::SiteHeader};
-use mcdns_report::{Objects, Reader};
+use mcdns_sites::report::{Objects, Reader};
 use serde_json::json;
 use support::api_server::Fault;
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use data_encoding::BASE64;
 use mcdns_model::{ObjectKey, ResourceKind, stored::StoredObject};
-use mcdns_report::gzip;
+use mcdns_sites::report::gzip;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 

@@ -10,7 +10,7 @@ use e2e::{
     programs,
     server::ADMINISTRATOR,
 };
-use mcdns_api::crd::{VERSION, VERSION_ANNOTATION};
+use mcdns_crds::crd::{VERSION, VERSION_ANNOTATION};
 use serde_json::{Value, json};
 
 const DEPLOYMENT: Kind = Kind { group: "apis/apps/v1", plural: "deployments", namespaced: true };

@@ -14,7 +14,7 @@ use e2e::{
     server::ADMINISTRATOR,
     until_equal, wait_for,
 };
-use mcdns_api::token::SERVICE_ACCOUNT_ANNOTATION;
+use mcdns_crds::token::SERVICE_ACCOUNT_ANNOTATION;
 use serde_json::{Value, json};
 
 use crate::{

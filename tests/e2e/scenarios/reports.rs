@@ -145,7 +145,7 @@ fn without_the_rights_for_the_report_a_replica_serves_what_it_reads_and_denies_n
     let account = world.host().token(&world.chart().account(), 3600);
     let account = Api::new(&world.host_server().url(), world.authority().der(), &account);
     until_equal("the rights are gone", &Some(403), || {
-        account.try_request(&http::Method::GET, &mcdns_api::report::path(SYSTEM), None).err().map(|error| error.code)
+        account.try_request(&http::Method::GET, &mcdns_crds::report::path(SYSTEM), None).err().map(|error| error.code)
     });
     world.host().create(kinds::DOMAIN, &domain("galactic", "example.com"));
     deploy(world.api(1), "test/api", ONE);

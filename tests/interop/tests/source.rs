@@ -3,11 +3,11 @@
 #![allow(clippy::panic, reason = "helpers of tests fail so")]
 
 use interop::PATIENCE;
-use mcdns_answer::OtherZone as _;
 use mcdns_dns::Serial;
 use mcdns_model::check::FindingCode;
 use mcdns_skydns::{LeaseLimits, Prefix};
 use mcdns_sources::skydns::{Follower, Freshness, Options, Password, Released, State, Tls, User, open};
+use mcdns_zone::OtherZone as _;
 use support::{
     etcd::Etcd,
     proxy::{Fault, Proxy},

@@ -8,9 +8,9 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
-use mcdns_answer::Snapshot;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_serve::{Answer, Client, Policy, Responder, Transport};
+use mcdns_zone::Snapshot;
 
 const FEWEST_QUERIES: u32 = 2;
 const MOST_QUERIES: u32 = 4096;

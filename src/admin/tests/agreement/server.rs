@@ -3,7 +3,6 @@
 use std::{mem::take, net::IpAddr, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use mcdns_answer::clients::{ClientNetwork, ClientOptions};
 use mcdns_engine::{ReadinessTimes, Scenario, Simulation, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
@@ -13,6 +12,7 @@ use mcdns_model::{
 use mcdns_runtime::{Change, Commit, Input, RuntimeHandle, Setup, SourceEvent, SourceId, State};
 use mcdns_serve::SnapshotStore;
 use mcdns_state::{HistoryLimits, StateDirectory};
+use mcdns_zone::clients::{ClientNetwork, ClientOptions};
 use tempfile::TempDir;
 
 use super::model::{Action, CLUSTERS, OFFICE, Workload};

@@ -13,7 +13,6 @@ use hickory_proto::{
     dnssec::{Algorithm, DigestType, PublicKeyBuf, rdata::DNSKEY},
     rr::Name,
 };
-use mcdns_answer::Signers;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     check::{
@@ -25,6 +24,7 @@ use mcdns_model::{
     site::SiteName,
 };
 use mcdns_runtime::State;
+use mcdns_zone::Signers;
 
 use super::{
     own_addresses::{Answers, SiteAddresses},

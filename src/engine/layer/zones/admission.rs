@@ -9,12 +9,12 @@
 
 use std::sync::Arc;
 
-use mcdns_answer::Levels;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     DomainRules, InvalidRule, NamespaceRule,
     check::{Finding, Reason, Severity},
 };
+use mcdns_zone::Levels;
 
 use super::{DomainInfo, Zones, advice::rule_entry, rules};
 

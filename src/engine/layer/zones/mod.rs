@@ -17,7 +17,6 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_answer::Levels;
 use mcdns_dns::{OwnerName, RecordType, Rrset, SIGNATURE_ROOM, Soa, encoded_length, max_rrset_octets};
 use mcdns_model::{
     DomainRules, Timestamp,
@@ -25,6 +24,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, StableSort as _},
 };
 use mcdns_plan::Infrastructure;
+use mcdns_zone::Levels;
 
 use self::{
     admission::Admission,

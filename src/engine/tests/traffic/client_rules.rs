@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-use mcdns_answer::clients::ClientMap;
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, FailbackRole, Options, Scenario, Setup, SimulatedOutcome, Simulator};
 use mcdns_model::{
@@ -13,6 +12,7 @@ use mcdns_model::{
         ClientMatch, ClientRule, ClientRules, Drain, DrainPhase, FailoverPolicy, Policy, RuleAnswer, Tier, WhenDown,
     },
 };
+use mcdns_zone::clients::ClientMap;
 use proptest::{collection::vec, prelude::*, sample::subsequence};
 use rstest::rstest;
 

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-use mcdns_answer::explain_steering;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{
     EmptyLevels, NameState, Options, ReadinessTimes, Scenario, SimulatedOutcome, Simulator, TrafficEventKind,
@@ -11,6 +10,7 @@ use mcdns_model::{
     RecordKind, Timestamp,
     traffic::{AddressVerdict, Drain, DrainPhase, Failback, FailoverPolicy, Policy, ProbeResult},
 };
+use mcdns_zone::explain_steering;
 use proptest::{collection::vec, option, prelude::*, sample::select};
 use rstest::rstest;
 

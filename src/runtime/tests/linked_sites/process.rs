@@ -15,10 +15,10 @@ use mcdns_model::{
     site::{Contact, Links, SiteOptions},
 };
 use mcdns_publish::lease::ZoneLease;
-use mcdns_report::{COPY_NAME, Encoded, Objects, Version};
 use mcdns_runtime::{Change, Gap, Input, OpenState, Setup, saved_report, saved_sites, site_view};
 use mcdns_sites::{
     LinkMemory, SiteEvent,
+    report::{COPY_NAME, Encoded, Objects, Version},
     transport::{Collector, Heartbeat, ReceivedVersion},
 };
 use tokio::sync::watch;

@@ -19,8 +19,7 @@ use mcdns_model::{
     site::{CopyMode, Link, Links, SiteName, SiteRole},
     traffic::{CheckPolicy, Policy, Probe, Protocol},
 };
-use mcdns_report::Objects;
-use mcdns_sites::{config::sole_copies, transport::Heartbeat};
+use mcdns_sites::{config::sole_copies, report::Objects, transport::Heartbeat};
 
 use crate::{
     site::{decode, ready_cluster, service, workload},

@@ -19,11 +19,11 @@ use mcdns_model::{
     },
     traffic::Drain,
 };
-use mcdns_report::Objects;
 use mcdns_runtime::{Change, Input, Setup};
 use mcdns_sites::{
     SiteEvent,
     operations::{Event, Evidence, Task},
+    report::Objects,
 };
 
 use crate::site::{self, Server, system};

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use mcdns_model::{Inventory, Object, ObjectKey, RESTORE_LABEL, Resource, ResourceKind, Restored, site::SiteRole};
-use mcdns_report::Objects;
-use mcdns_sites::operations::{Event, Evidence};
+use mcdns_sites::{
+    operations::{Event, Evidence},
+    report::Objects,
+};
 
 use super::{Network, OHIO, PARIS, Site, TOKYO, system};
 

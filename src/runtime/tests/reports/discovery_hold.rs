@@ -8,8 +8,8 @@ use mcdns_model::{
     discovery::{DiscoveryOptions, SourceKind},
     report::{ListId, ListState, Lists},
 };
-use mcdns_report::Objects;
 use mcdns_runtime::{Change, Input};
+use mcdns_sites::report::Objects;
 
 use super::{cluster, service};
 use crate::site::{self, Server, global_name};

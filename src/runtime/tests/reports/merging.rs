@@ -719,8 +719,9 @@ fn a_site_that_is_restored_without_its_member_brings_back_no_old_address() {
     world.wait(60);
     world.set_address(TOKYO, "tokyo", 12);
     world.assert_addresses(SERVERS, &[1, 3, 12]);
-    let encoded =
-        |world: &World| mcdns_report::Encoded::read(&world.sites[TOKYO].report, mcdns_report::COPY_NAME).unwrap();
+    let encoded = |world: &World| {
+        mcdns_sites::report::Encoded::read(&world.sites[TOKYO].report, mcdns_sites::report::COPY_NAME).unwrap()
+    };
     let copy = Objects::from_iter(encoded(&world).plan_copy(&Objects::new()).unwrap());
 
     world.sites[TOKYO].report = backup;

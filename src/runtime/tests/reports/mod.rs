@@ -16,9 +16,11 @@ use mcdns_model::{
     report::{ListId, ListState, Lists},
     site::{CopyMode, Link, Links, SiteOptions, SiteRole, facts::Registry},
 };
-use mcdns_report::{Objects, Version};
 use mcdns_runtime::{Change, Input, Setup};
-use mcdns_sites::SiteEvent;
+use mcdns_sites::{
+    SiteEvent,
+    report::{Objects, Version},
+};
 
 use crate::site::{self, Server, event, global_name as name};
 

@@ -7,7 +7,7 @@
 //! 4. Once the faults stop, all servers, the DNSEndpoints and the provider are right within two rounds of writes.
 //! 5. With views, no answer, transfer or publisher has an address of another view.
 //!
-//! The keys of signed zones have a simulation of their own, in `mcdns-authority`.
+//! The keys of signed zones have a simulation of their own, in `mcdns-dynamic-zones`.
 //!
 //! A *host-only* server reads only the host cluster, and takes member data from the site report. A *verdict* is the
 //! result of a health check.
@@ -194,7 +194,7 @@ impl Site {
                 self.has_lost_report |= is_forbidden;
             }
             Step::LoseReport { all_shards } => {
-                self.world.report.retain(|name, _| !all_shards && name == mcdns_report::COPY_NAME);
+                self.world.report.retain(|name, _| !all_shards && name == mcdns_sites::report::COPY_NAME);
                 self.has_lost_report = true;
             }
             Step::LoseEndpoints => self.world.endpoints.clear(),

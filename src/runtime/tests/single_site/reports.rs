@@ -7,8 +7,8 @@ use mcdns_model::{
     health::Health,
     report::{ListId, ListState, Lists},
 };
-use mcdns_report::Objects;
 use mcdns_runtime::{Change, Input};
+use mcdns_sites::report::Objects;
 use proptest::{collection::vec, prelude::*};
 
 use super::{

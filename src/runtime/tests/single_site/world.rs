@@ -12,7 +12,7 @@ use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, ObjectKey, Observation, RecordId, Resource, ResourceKind, Timestamp,
     traffic::{CheckPolicy, FailoverPolicy, Policy, PolicyStatus, Protocol, Tier},
 };
-use mcdns_report::Objects;
+use mcdns_sites::report::Objects;
 
 use crate::{
     site::{self, Addresses},

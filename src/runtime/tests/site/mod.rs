@@ -16,13 +16,15 @@ use mcdns_model::{
     site::{Statement, StatementKey},
     traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult},
 };
-use mcdns_report::{COPY_NAME, Objects, Planner, Reader, Version};
 use mcdns_runtime::{
     Change, ChangedItems, Commit, HoldsExchange, InitialSync, Input, OpenState, Role, Setup, SourceEvent, SourceId,
     SourceStatus, State, saved_report,
 };
 use mcdns_serve::{Responder, SnapshotStore};
-use mcdns_sites::SiteEvent;
+use mcdns_sites::{
+    SiteEvent,
+    report::{COPY_NAME, Objects, Planner, Reader, Version},
+};
 use mcdns_state::{HistoryLimits, StateDirectory};
 use tempfile::TempDir;
 

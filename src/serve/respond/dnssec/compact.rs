@@ -1,7 +1,7 @@
 //! The NSEC record of a compact denial of existence (RFC 9824).
 
-use mcdns_answer::{AuthoritativeZone, QueryName, Snapshot};
 use mcdns_dns::RecordType;
+use mcdns_zone::{AuthoritativeZone, QueryName, Snapshot};
 
 use crate::wire::MAX_NAME;
 

@@ -21,8 +21,8 @@ use std::{net::IpAddr, ops::Range, sync::Arc, time::Instant};
 use arc_swap::ArcSwap;
 use budget::Budget;
 use cache::{SignatureCache, Signatures};
-use mcdns_answer::{AuthoritativeZone, Claim, EncodedRrset, QueryName, RecordRef, Snapshot, Zone, ZoneSigner};
 use mcdns_dns::{OwnerName, RecordType, Ttl};
+use mcdns_zone::{AuthoritativeZone, Claim, EncodedRrset, QueryName, RecordRef, Snapshot, Zone, ZoneSigner};
 
 use super::{Reply, Responder, Scratch, chain::Chain};
 use crate::{

@@ -4,8 +4,8 @@
 
 use std::{cell::Cell, time::Duration};
 
-use mcdns_answer::{Entry, Patch, ZonePatch};
 use mcdns_dns::{Rrset, Serial, Soa};
+use mcdns_zone::{Entry, Patch, ZonePatch};
 use rstest::rstest;
 
 use super::*;

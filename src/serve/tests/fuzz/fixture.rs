@@ -10,12 +10,12 @@ use std::{
     time::Duration,
 };
 
-use mcdns_answer::{AuthoritativeZone, Patch, Snapshot, ZoneDifference, ZonePatch};
 use mcdns_dns::{OwnerName, Serial};
 use mcdns_serve::{
     AccessList, AccessRule, Algorithm, Clock, Condition, CookieSecrets, Key, KeyRing, ListenerOptions, Policy,
     Responder, TransferHistory, ZonePolicy,
 };
+use mcdns_zone::{AuthoritativeZone, Patch, Snapshot, ZoneDifference, ZonePatch};
 
 use crate::fuzz::support;
 

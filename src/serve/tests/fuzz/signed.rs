@@ -9,9 +9,9 @@ use hickory_proto::{
     op::{Message, OpCode, ResponseCode},
     rr::{DNSClass, Record, RecordData as _, RecordType as Type},
 };
-use mcdns_answer::{Signers, Snapshot, ZoneSigner};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl};
 use mcdns_serve::{Answer, Responder, Transport};
+use mcdns_zone::{Signers, Snapshot, ZoneSigner};
 use sha2::{Digest as _, Sha512};
 
 use crate::fuzz::{

@@ -2,9 +2,9 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use mcdns_answer::Entry;
 use mcdns_dns::Rrset;
 use mcdns_serve::{Algorithm, CookieSecrets, Key, KeyRing, Listener, Policy, PolicyStore, Server, SnapshotStore};
+use mcdns_zone::Entry;
 use rstest::rstest;
 use support::process::{run, tool};
 

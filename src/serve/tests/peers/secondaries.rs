@@ -12,11 +12,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_answer::Entry;
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_serve::{
     AccessList, Algorithm, Key, KeyRing, Listener, Policy, PolicyStore, Secondary, Server, SnapshotStore, ZonePolicy,
 };
+use mcdns_zone::Entry;
 use support::{
     free_address,
     process::{Process, run, tool},

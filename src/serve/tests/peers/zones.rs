@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use mcdns_answer::{assembly, master};
+use mcdns_zone::{assembly, master};
 use support::process::{run, tool};
 
 use crate::support::name;

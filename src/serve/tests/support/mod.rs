@@ -12,9 +12,9 @@ use hickory_proto::{
     op::Message,
     rr::{RData, Record},
 };
-use mcdns_answer::{Entry, Levels, Patch, Snapshot, ZonePatch};
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa, parse_rdata_text};
 use mcdns_serve::{Answer, Client, Policy, Reply, Responder, Transport};
+use mcdns_zone::{Entry, Levels, Patch, Snapshot, ZonePatch};
 
 /// Data by type.
 type Sets = BTreeMap<RecordType, Vec<Box<[u8]>>>;

@@ -2,8 +2,8 @@
 //!
 //! `GeoLite2` and DB-IP nest their fields, as in `country.iso_code`. `IPinfo` has them at the top of the record.
 
-use mcdns_answer::clients::{Area, Coordinates};
 use mcdns_model::geography::{Continent, Country};
+use mcdns_zone::clients::{Area, Coordinates};
 use serde::{Deserialize, de::IgnoredAny};
 
 /// The location in one record, which many networks can share.

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::FIELD_MANAGER;
+use mcdns_crds::FIELD_MANAGER;
 use mcdns_model::{ClusterName, Inventory, Timestamp};
 use tokio::time::Instant;
 

@@ -43,7 +43,7 @@ pub(super) struct HostSetup {
     pub(super) resources: Vec<Subscription>,
     /// The host's objects from the state directory.
     pub(super) recovered: SortedMap<ObjectKey, Arc<Object>>,
-    pub(super) report_reader: Option<mcdns_report::Reader>,
+    pub(super) report_reader: Option<mcdns_sites::report::Reader>,
 }
 
 impl Host {

@@ -3,10 +3,12 @@
 //! An *inventory entry* is the object that registers a member cluster: a KubeFedCluster, a Karmada or Flomesh Cluster,
 //! or an Argo CD cluster Secret.
 
-use mcdns_api::StandingChange;
+use mcdns_crds::StandingChange;
 use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
-use mcdns_report::{Unusable, Version};
-use mcdns_sites::operations::Sightings;
+use mcdns_sites::{
+    operations::Sightings,
+    report::{Unusable, Version},
+};
 use tokio::sync::mpsc;
 
 use crate::kubernetes::{

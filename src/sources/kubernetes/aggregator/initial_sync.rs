@@ -7,7 +7,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use mcdns_api::StandingKind;
+use mcdns_crds::StandingKind;
 use mcdns_model::{ClusterName, Scope, collections::CollectBTree as _};
 use tokio::time::Instant;
 

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use mcdns_api::StandingChange;
+use mcdns_crds::StandingChange;
 use mcdns_model::{
     ObjectRef, ResourceKind, Scope, WorkloadRef,
     check::{Finding, Reason, Severity},
@@ -14,7 +14,7 @@ use mcdns_model::{
     report::{DISCOVERY_CONDITION, ListId, ListState, Lists, SiteReport},
     site::{Statement, config},
 };
-use mcdns_report::{Unusable, Version};
+use mcdns_sites::report::{Unusable, Version};
 
 use super::{Host, MemberInventory, Members, Pending};
 use crate::kubernetes::{cluster::Cluster, report::WatchStats};
@@ -205,7 +205,7 @@ mod tests {
         Kubernetes::new(host.client(), options)
             .with_connect(Arc::new(move |_: &ClusterName| Some(ohio.client())))
             .with_discovery(DiscoveryOptions { sources: [source].into(), ..DiscoveryOptions::default() })
-            .with_report(Some(mcdns_report::Reader::new("mcdns")))
+            .with_report(Some(mcdns_sites::report::Reader::new("mcdns")))
             .with_site_facts(true)
     }
 
@@ -248,7 +248,7 @@ mod tests {
         let copy = Some(config::SiteCopy { content, stamp });
         let statement = config::ObjectStatement { copy, ..config::ObjectStatement::default() };
         let statement = Statement::Config(config::Statement::Object(statement.into()));
-        let (host, mut planner) = (ApiServer::host(), mcdns_report::Planner::resume("mcdns", &[].into(), 0));
+        let (host, mut planner) = (ApiServer::host(), mcdns_sites::report::Planner::resume("mcdns", &[].into(), 0));
         planner.set_statement(StatementKey::Config(config::Key::Object(key)), Some(statement.into()));
         for (name, spec) in planner.plan(Timestamp(1), Duration::ZERO).unwrap() {
             let report = serde_json::json!({"apiVersion": "mcdns.io/v1alpha1", "kind": "SiteReport", "spec": spec,

@@ -4,14 +4,13 @@
 
 use std::sync::Arc;
 
-use mcdns_api::{Standing, StandingChange, StandingKey};
+use mcdns_crds::{Standing, StandingChange, StandingKey};
 use mcdns_model::{
     ClusterName, InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind,
     collections::{SortedMap, StableSort as _},
     health::Verdict,
 };
-use mcdns_report::Version;
-use mcdns_sites::operations::Sightings;
+use mcdns_sites::{operations::Sightings, report::Version};
 use tokio::{sync::mpsc, time::Instant};
 
 use crate::kubernetes::KubernetesBatch;

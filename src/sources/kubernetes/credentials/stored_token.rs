@@ -8,7 +8,7 @@
 use std::time::{Duration, Instant};
 
 use kube::Client;
-use mcdns_api::{MemberToken, token::IssuedToken};
+use mcdns_crds::{MemberToken, token::IssuedToken};
 use serde_json::Value;
 
 use crate::kubernetes::{error::ApiError, request, resource::escape};

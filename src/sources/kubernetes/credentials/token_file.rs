@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::token::claims_of;
+use mcdns_crds::token::claims_of;
 use mcdns_model::check::said;
 use serde_json::Value;
 

@@ -13,11 +13,11 @@ use std::{
 
 use http::Request;
 use kube::{Client, client::Body};
-use mcdns_api::report::SiteReportSpec;
+use mcdns_crds::report::SiteReportSpec;
 use mcdns_model::{report::SiteReport, site::SiteName};
-use mcdns_report::COPY_NAME;
 use mcdns_sites::{
     SiteEvent,
+    report::COPY_NAME,
     transport::{Collector, HEARTBEAT_PERIOD, Heartbeat, ISOLATION},
 };
 use tokio::{

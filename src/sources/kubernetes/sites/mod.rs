@@ -24,8 +24,8 @@ use std::{
 };
 
 use kube::Client;
-use mcdns_api::site::{SiteSpec, SiteStatus};
 use mcdns_config::Settings;
+use mcdns_crds::site::{SiteSpec, SiteStatus};
 use mcdns_model::{
     check::{Cause, Finding, Reason, Severity},
     collections::SortedMap,
@@ -33,9 +33,8 @@ use mcdns_model::{
     report::SiteReport,
     site::{Links, SiteName, SiteRole},
 };
-use mcdns_report::Objects;
 use mcdns_runtime::{Gap, SourceStatus};
-use mcdns_sites::{LinkMemory, SiteEvent, transport::Collector};
+use mcdns_sites::{LinkMemory, SiteEvent, report::Objects, transport::Collector};
 use tokio::{
     sync::{Notify, watch},
     time::{Instant, timeout_at},

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{
+use mcdns_crds::{
     heartbeat,
     report::{self, API_VERSION, SiteReportSpec},
     site::{self, SiteSpec, SiteStatus},
@@ -27,9 +27,9 @@ use mcdns_model::{
         operations::{Orders, orders},
     },
 };
-use mcdns_report::{COPY_NAME, Objects};
 use mcdns_sites::{
     LinkMemory, SiteEvent, operations,
+    report::{COPY_NAME, Objects},
     transport::{Collector, Heartbeat, ReceivedVersion},
 };
 use serde::Deserialize;
@@ -301,7 +301,7 @@ pub(super) fn parse_heartbeat(lease: &Value) -> Option<Heartbeat> {
     let (annotations, managers) = (&lease["metadata"]["annotations"], lease["metadata"]["managedFields"].as_array());
     let number = |name: &str| annotations[name].as_str()?.parse::<u64>().ok();
     // Only the write times of mcdns count, so that a Lease restored by a backup tool does not look renewed.
-    let own_entries = managers.into_iter().flatten().filter(|one| one["manager"] == mcdns_api::FIELD_MANAGER);
+    let own_entries = managers.into_iter().flatten().filter(|one| one["manager"] == mcdns_crds::FIELD_MANAGER);
     Some(Heartbeat {
         epoch: number(heartbeat::EPOCH)?,
         renewed: time(&lease["spec"]["renewTime"])?,

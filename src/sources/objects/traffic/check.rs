@@ -2,8 +2,8 @@
 
 use std::{net::Ipv4Addr, time::Duration};
 
-use mcdns_api::policy::HealthCheckSpec;
 use mcdns_config::parse::show_duration;
+use mcdns_crds::policy::HealthCheckSpec;
 use mcdns_model::{
     check::{Reason, shorten},
     traffic::{CheckPolicy, Protocol},

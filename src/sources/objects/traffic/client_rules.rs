@@ -1,8 +1,8 @@
 //! Validates `spec.clientRules` of a TrafficPolicy.
 
 use ipnet::IpNet;
-use mcdns_api::policy::{ClientMatchSpec, ClientRuleSpec};
 use mcdns_config::parse;
+use mcdns_crds::policy::{ClientMatchSpec, ClientRuleSpec};
 use mcdns_model::{
     check::shorten,
     collections::{CollectBTree as _, SortedMap, SortedSet},

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::traffic::DrainSpec;
+use mcdns_crds::traffic::DrainSpec;
 use mcdns_dns::Ttl;
 use mcdns_model::{Resource, check::Finding, traffic::Drain};
 

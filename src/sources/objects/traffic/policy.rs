@@ -9,11 +9,11 @@ use std::{
     time::Duration,
 };
 
-use mcdns_api::{
+use mcdns_config::parse;
+use mcdns_crds::{
     policy::{FailoverSpec, PinSpec, PolicySpec, ReadinessSpec},
     traffic as api,
 };
-use mcdns_config::parse;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, RecordKind, Resource, WorkloadKind, WorkloadRef,
     check::{Reason, shorten},

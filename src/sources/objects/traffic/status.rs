@@ -1,7 +1,7 @@
 //! Parses the statuses of TrafficPolicy, Drain and record objects. The leader writes health check results and drain
 //! progress there, and every replica reads them.
 
-use mcdns_api::{policy, traffic as api};
+use mcdns_crds::{policy, traffic as api};
 use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, Timestamp,
     check::shorten,

@@ -1,10 +1,10 @@
 //! Tests of the in-memory copy of the SkyDNS keys: serials, findings, etcd leases, and the *hold* that keeps serving a
 //! zone's keys after all of them were deleted at once.
 
-use mcdns_answer::OtherZone as _;
 use mcdns_dns::Serial;
 use mcdns_model::check::FindingCode;
 use mcdns_skydns::{LeaseLimits, Prefix, Revision};
+use mcdns_zone::OtherZone as _;
 
 use crate::skydns::{
     Freshness, Released,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::StandingKind;
+use mcdns_crds::StandingKind;
 use mcdns_model::{ClusterName, ObjectKey, ResourceKind};
 use mcdns_sources::kubernetes::{KindReport, Progress, Report};
 use serde_json::json;

@@ -6,8 +6,7 @@ use std::{
     time::Duration,
 };
 
-use mcdns_answer::Zone;
-use mcdns_api::{Standing, StandingKey};
+use mcdns_crds::{Standing, StandingKey};
 use mcdns_dns::{RecordType, display_rdata};
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
@@ -21,6 +20,7 @@ use mcdns_sources::{
     kubernetes::{Handle, HealthMode, HealthOptions, Kubernetes, Options, Progress, Report},
     objects::managed_selector,
 };
+use mcdns_zone::Zone;
 use serde_json::{Value, json};
 use support::api_server::ApiServer;
 use tokio::sync::mpsc;

@@ -1,7 +1,7 @@
 //! Tests the watches of the host cluster: input objects, and the current state of the fields that mcdns writes (their
 //! *standings*).
 
-use mcdns_api::{StandingKey, StandingKind, standing::digest};
+use mcdns_crds::{StandingKey, StandingKind, standing::digest};
 use mcdns_model::{ClusterName, EndpointFamily, LoadBalancerItem, ObjectKey, Resource, ResourceKind, health::Health};
 use mcdns_sources::kubernetes::Report;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mcdns_api::StandingKind;
+use mcdns_crds::StandingKind;
 use mcdns_model::{ClusterName, ObjectKey, ResourceKind};
 use rstest::rstest;
 use serde_json::{Value, json};

@@ -13,10 +13,10 @@ use std::{
 
 use bolero::produce;
 use fuzzing::check;
-use mcdns_answer::ZoneDifference;
 use mcdns_dns::{OwnerName, RecordType, Rrset, Serial, Soa};
 use mcdns_model::{HostAddressesFact, Object, ObjectKey, Observation, Resource, Timestamp, stored::StoredObject};
 use mcdns_state::{Change, HistoryLimits, Published, StateDirectory};
+use mcdns_zone::ZoneDifference;
 use serde::Deserialize;
 
 /// Generous enough for a busy machine.

@@ -7,7 +7,7 @@
 //! * **Findings.** While the mistake is held or makes sites differ, some server has a finding that names the object.
 //! * **Recovery.** After the undo, all answers are right, and no hold or finding remains.
 //!
-//! The mistakes run in alternating modes of `site.copies`. The simulation of keys in `mcdns-authority` covers
+//! The mistakes run in alternating modes of `site.copies`. The simulation of keys in `mcdns-dynamic-zones` covers
 //! signatures.
 
 mod mistakes;

@@ -1,12 +1,12 @@
 //! Tests the discovery source `clusterSet`, which serves `clusterset.local` from Multi-Cluster Services (MCS)
 //! ServiceImports.
 
-use mcdns_answer::{
+use mcdns_dns::{OwnerName, display_rdata};
+use mcdns_model::discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind};
+use mcdns_zone::{
     Negative, Outcome, QueryName,
     clients::{ClientNetwork, ClientOptions},
 };
-use mcdns_dns::{OwnerName, display_rdata};
-use mcdns_model::discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind};
 use proptest::prelude::*;
 use rstest::rstest;
 

@@ -7,10 +7,6 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
-use mcdns_answer::{
-    Chooser, Chosen, QueryName, Requester,
-    clients::{ClientMap, ClientNetwork, ClientOptions},
-};
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{Engine, Memory, Setup};
 use mcdns_model::{
@@ -20,6 +16,10 @@ use mcdns_model::{
     view::View,
 };
 use mcdns_sources::directory::{self, Directory};
+use mcdns_zone::{
+    Chooser, Chosen, QueryName, Requester,
+    clients::{ClientMap, ClientNetwork, ClientOptions},
+};
 use tempfile::TempDir;
 
 /// The Domain `galactic` with the zone `example.com`, and the members `ohio` (region `us`) and `paris` (region `eu`).

@@ -1,12 +1,12 @@
 //! Policies, drains, DNSEndpoints, findings and explanations of discovered names.
 
-use mcdns_answer::clients::{ClientNetwork, ClientOptions, Coordinates};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
     discovery::{DiscoveryOptions, SourceKind},
 };
+use mcdns_zone::clients::{ClientNetwork, ClientOptions, Coordinates};
 use std::time::Duration;
 
 use super::fixture::{Files, slice};
