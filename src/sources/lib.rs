@@ -37,10 +37,9 @@ pub use inputs::{contexts::ContextSource, geoip::read_geoip};
 pub use kubernetes::{
     batch::KubernetesBatch,
     contexts::Contexts,
-    host_status::member_objects,
-    inventory_list::add_inventories,
+    host_list::{HostList, HostListError, list_host},
     site_report::read_report,
-    sites::{SiteReader, one_shot::read_sites},
+    sites::SiteReader,
 };
 pub use lookup::{MemberObjects, get_object};
 pub use objects::{

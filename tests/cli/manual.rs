@@ -165,8 +165,12 @@ fn every_code_and_reason_in_the_rule_book_exists() {
 fn the_settings_example_is_accepted_and_no_key_is_left_out() {
     let file = page("reference/settings-example.yaml");
     let yaml = read(&file);
-    let settings =
-        Settings::resolve_with(Some(&file), std::iter::empty(), &Flags::default(), mcdns::commands::check_providers);
+    let settings = Settings::resolve_with(
+        Some(&file),
+        std::iter::empty(),
+        &Flags::default(),
+        mcdns_daemon::publishers::check_providers,
+    );
     let settings = settings.unwrap_or_else(|refused| panic!("{refused}"));
     assert_eq!(settings.zones.len(), 1);
 
@@ -197,7 +201,7 @@ fn the_settings_that_the_chart_renders_are_accepted() {
             Some(&file),
             std::iter::empty(),
             &Flags::default(),
-            mcdns::commands::check_providers,
+            mcdns_daemon::publishers::check_providers,
         ) {
             Ok(settings) => {
                 assert!(settings.state_dir.value.is_some(), "{}", golden.display());

@@ -4,6 +4,11 @@ use std::{collections::HashSet, fs::File, path::Path};
 
 use anyhow::{Context, Result, bail};
 use mcdns_admin::select_view;
+use mcdns_daemon::{
+    delegation::{zone_from_file, zone_from_snapshot},
+    engine_options,
+    publishers::{destinations, publisher_views},
+};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     Scope, bounded,
@@ -17,9 +22,8 @@ use mcdns_sources::{
 use mcdns_zone::clients::GeoTable;
 
 use super::{
-    Outcome, delegation, engine_options, live, load,
+    Outcome, delegation, live, load,
     preflight::{self, Preflight},
-    publishers::{destinations, publisher_views},
     report_ignored, single_thread_runtime,
 };
 use crate::{
@@ -128,7 +132,7 @@ fn check_path(
     if is_settings(path) {
         return check_settings(path, apex, view, settings, output);
     }
-    let zone = apex.and_then(|apex| delegation::zone_from_file(apex, path));
+    let zone = apex.and_then(|apex| zone_from_file(apex, path));
     let reading = master_file::read_with(path, None, &settings.signing);
     if let Some(guess) = &reading.guessed_apex {
         let file = path.display().to_string();
@@ -156,7 +160,7 @@ fn check_directory(
         output.say("publishers are not contacted; `mcdns plan` shows what they would skip");
     }
     let engine = select_view(&loaded.engine, view, None)?;
-    let zone = apex.and_then(|apex| delegation::zone_from_snapshot(apex, engine.snapshot()));
+    let zone = apex.and_then(|apex| zone_from_snapshot(apex, engine.snapshot()));
     if zone.is_some()
         && let Some(view) = engine.view()
     {
@@ -244,7 +248,7 @@ fn check_valid_settings(
     let Some(directory) = &settings.directory.value else {
         findings.extend(engine_options(settings).1);
         let file = |apex: &OwnerName| Some((apex.clone(), settings.zone(apex).file?));
-        let zone = apex.and_then(file).and_then(|(apex, file)| delegation::zone_from_file(&apex, &file));
+        let zone = apex.and_then(file).and_then(|(apex, file)| zone_from_file(&apex, &file));
         return PathResult::partial(findings, zone);
     };
     // A zone may have names from the directory's Domains in addition to those of its master file, so the whole

@@ -1,6 +1,6 @@
 //! `mcdns clusters`: the members, their health, and how much depends on them.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use anyhow::Result;
 use http::Method;
@@ -150,7 +150,7 @@ pub(super) fn clusters(arguments: &Clusters, settings: &Settings, output: Output
                     "warning: some files cannot be read, so clusters may be missing; `mcdns check DIR` lists them",
                 );
             }
-            (loaded.engine, SortedMap::new())
+            (loaded.engine, BTreeMap::new())
         }
         None => live::clusters(&arguments.host, settings, output)?,
     };
@@ -197,7 +197,7 @@ fn add_server_states(rows: &mut [Row], at_server: &[ClusterSummary]) {
     }
 }
 
-fn rows(engine: &Engine, live: &SortedMap<String, KubeFedCluster>) -> Vec<Row> {
+fn rows(engine: &Engine, live: &BTreeMap<String, KubeFedCluster>) -> Vec<Row> {
     let mut usage = SortedMap::<ClusterName, Usage>::new();
     for key in engine.inspect().record_ids() {
         for entry in engine.inspect().status_of(key).into_iter().flat_map(|status| status.clusters) {

@@ -8,6 +8,7 @@ use mcdns_admin::{
     explain::{Changed, ExplainedName, Question, RrsetText, add_answers, in_views},
     objects::{Selection, suggested_service},
 };
+use mcdns_daemon::publishers::publisher_views;
 use mcdns_engine::{
     AddressExplanation, ClusterExplanation, Engine, Explanation, PoolExplanation, RecordExplanation, ServedView,
     TrafficExplanation,
@@ -25,7 +26,6 @@ use super::{
     Outcome,
     admin_port::{AdminPort, SHORT_TIMEOUT},
     explain_object, live, load,
-    publishers::publisher_views,
     server_choice::ServerChoice,
 };
 use crate::{

@@ -3,25 +3,17 @@
 //! The kubeconfig is trusted here, credential plug-ins included, because it is the operator's own, as with kubectl.
 //! Credentials in Secrets of the host are read elsewhere and get no such trust.
 
-use std::{env, path::Path};
+use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 use kube::{Client, Config, config::Kubeconfig};
 use mcdns_model::check::with_help;
 use mcdns_sources::kubernetes::{
-    command_client, host_client,
+    command_client,
     kubeconfig::{config, read},
 };
 
 use crate::{args::Host, settings::Settings};
-
-/// Whether the environment points to a cluster: there is a kubeconfig, or this process runs in a Pod.
-pub(super) fn has_default_host() -> bool {
-    let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
-    is_set("KUBECONFIG")
-        || is_set("KUBERNETES_SERVICE_HOST")
-        || env::home_dir().is_some_and(|home| home.join(".kube/config").exists())
-}
 
 /// Reads the given kubeconfig, or else the one that kubectl would use. If there is none, `extra_help` is appended to
 /// the error's help text.
@@ -92,13 +84,6 @@ pub(super) fn context_name(host: &Host, settings: &Settings) -> Option<String> {
 
 pub(super) fn context_namespace(host: &Host, settings: &Settings) -> Option<String> {
     host_context(host, settings)?.context?.namespace
-}
-
-/// Creates a client for the Karmada API server, if the settings have a separate kubeconfig for it.
-pub(super) async fn karmada(settings: &Settings) -> Result<Option<Client>> {
-    let file = settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref());
-    let Some(file) = file else { return Ok(None) };
-    host_client(Some(file), None).await.map(Some).context("sources.karmada.kubeconfig cannot be used")
 }
 
 /// The namespace of the federation's own objects.

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use anyhow::{Context, Result};
+use mcdns_daemon::engine_options;
 use mcdns_engine::Engine;
 use mcdns_model::{
     Observation,
@@ -18,7 +19,7 @@ use mcdns_sources::{
     unused_hosts_file,
 };
 
-use super::{engine_options, single_thread_runtime};
+use super::single_thread_runtime;
 use crate::{output::Output, settings::Settings};
 
 /// A federation that was read from a directory or a host cluster.

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail};
 use futures::future::try_join_all;
 use hickory_proto::rr::{self, Name, RData};
 use mcdns_admin::answer::{Received, UNREADABLE, mnemonic};
+use mcdns_daemon::dns_client;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_model::{
     check::with_help,
@@ -17,7 +18,7 @@ use mcdns_model::{
 };
 use mcdns_serve::Service;
 
-use super::{Outcome, dns_client, live, single_thread_runtime};
+use super::{Outcome, live, reachable, single_thread_runtime};
 use crate::{
     args::{self, command_line::CommandLine},
     output::{Output, Paint},
@@ -287,8 +288,7 @@ async fn servers_of(name: &Name, output: Output) -> Result<Vec<SocketAddr>> {
         bail!(with_help(format!("no server of {apex} has an address"), help));
     }
     let servers = servers.into_iter().map(|server| (server.to_string(), server)).collect();
-    let servers: Vec<SocketAddr> =
-        dns_client::reachable(servers, output).into_iter().map(|(_, server)| server).collect();
+    let servers: Vec<SocketAddr> = reachable(servers, output).into_iter().map(|(_, server)| server).collect();
     if servers.is_empty() {
         bail!(with_help(format!("this machine has no route to any server of {apex}"), help));
     }

@@ -3,16 +3,13 @@
 mod admin_port;
 mod agent;
 mod agent_limits;
-mod chain_of_trust;
 mod check;
 mod clusters;
 mod cordon;
-mod daemon;
 mod dashboard;
 mod delegation;
 mod deleted_sites;
 mod demo;
-mod dns_client;
 mod dnssec;
 mod drain;
 mod explain;
@@ -20,7 +17,6 @@ mod explain_object;
 mod failback;
 mod findings;
 mod history;
-mod host;
 mod kube_clients;
 mod link;
 mod live;
@@ -36,29 +32,29 @@ mod pod_proxy;
 mod policy_client;
 mod preflight;
 mod print_settings;
-mod publisher_keys;
-mod publishers;
 mod records;
 mod release;
 mod run;
-mod self_check;
 mod serve;
 mod server_choice;
 mod simulate;
 mod sites;
 mod status;
-mod token_expiry;
 mod trial;
 mod unlink;
 mod version;
 
-use std::{collections::BTreeMap, io, path::Path, process::ExitCode};
+use std::{collections::BTreeMap, io, net::SocketAddr, path::Path, process::ExitCode};
 
 use anyhow::Result;
+use mcdns_daemon::{
+    Program,
+    dns_client::has_route,
+    publishers::{check_providers, settings_schema},
+};
 use mcdns_model::check::{Finding, OneLine, Severity};
 use mcdns_runtime::faults;
 use mcdns_serve::LineFormat;
-use mcdns_sources::inputs::StaticRecords;
 
 use crate::{
     args::command_line::{Command, CommandLine},
@@ -67,7 +63,8 @@ use crate::{
     telemetry::{self, Traces},
 };
 
-pub use publishers::check_providers;
+/// What the daemon needs from this program.
+const PROGRAM: Program = Program { commit: env!("SOURCE_COMMIT"), set_log_level: telemetry::set_level };
 
 /// The result of a command that ran to completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,7 +98,7 @@ impl CommandLine {
                 written.map(|()| Outcome::Fine).map_err(Into::into)
             }
             Command::Settings(arguments) if arguments.schema => {
-                let schema = publishers::settings_schema();
+                let schema = settings_schema();
                 output.print(&format!("{schema:#}\n")).map(|()| Outcome::Fine).map_err(Into::into)
             }
             _ => match resolve_settings(self, output) {
@@ -214,12 +211,6 @@ fn with_settings(arguments: &CommandLine, settings: &Settings, output: Output) -
     }
 }
 
-/// The settings as options of the engine, with findings about the zones' master files, which are read here.
-fn engine_options(settings: &Settings) -> (mcdns_engine::Options, Vec<Finding>) {
-    let (files, _) = StaticRecords::launch(settings, None);
-    (files.options(), files.diagnostics())
-}
-
 /// Reports how many objects were ignored, by kind.
 fn report_ignored(output: Output, ignored: &BTreeMap<String, u64>) {
     if ignored.is_empty() {
@@ -227,6 +218,15 @@ fn report_ignored(output: Output, ignored: &BTreeMap<String, u64>) {
     }
     let kinds: Vec<String> = ignored.iter().map(|(kind, count)| format!("{count} {}", OneLine(kind))).collect();
     output.say(&format!("ignored, because mcdns does not use them: {}", kinds.join(", ")));
+}
+
+/// The servers that this machine has a route to, with their names; reports the others as not queried.
+fn reachable(servers: Vec<(String, SocketAddr)>, output: Output) -> Vec<(String, SocketAddr)> {
+    let (reachable, others): (Vec<_>, Vec<_>) = servers.into_iter().partition(|(_, address)| has_route(*address));
+    for (name, _) in others {
+        output.say(&format!("{name} is not queried: this machine has no route to it"));
+    }
+    reachable
 }
 
 /// A runtime for one-shot commands.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use anyhow::{Result, bail};
 use http::Method;
 use mcdns_admin::plan::{PlanAnswer, PlanFormat, render_plans};
+use mcdns_daemon::publishers::{destinations, guard_options, publisher_views};
 use mcdns_model::{
     Timestamp,
     check::{Severity, with_help},
@@ -13,14 +14,7 @@ use mcdns_model::{
 use mcdns_publish::{EngineSource, PublishedZone, RatedLimitation, WithEngine, delegation::written_zones};
 use tokio::sync::watch;
 
-use super::{
-    Outcome,
-    admin_port::LONG_TIMEOUT,
-    load,
-    publishers::{destinations, guard_options, publisher_views},
-    server_choice::ServerChoice,
-    single_thread_runtime,
-};
+use super::{Outcome, admin_port::LONG_TIMEOUT, load, server_choice::ServerChoice, single_thread_runtime};
 use crate::{
     args::{self, PlanOutput},
     output::{Notation, Output},

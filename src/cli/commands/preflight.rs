@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, io, path::Path};
 
 use anyhow::{Context, Error, Result, anyhow};
 use mcdns_admin::Access;
+use mcdns_daemon::{has_default_host, uses_kubernetes};
 use mcdns_model::{
     check::{Finding, FindingCode, Severity},
     collections::CollectBTree as _,
@@ -17,7 +18,7 @@ use mcdns_sources::{
 };
 use mcdns_zone::clients::GeoTable;
 
-use super::{kube_clients, run, single_thread_runtime};
+use super::single_thread_runtime;
 use crate::{
     output::{error_helps, error_message},
     settings::Settings,
@@ -37,7 +38,7 @@ pub(super) fn check(settings: &Settings) -> Preflight {
     let mut findings =
         [settings.warnings.clone(), certificates(settings), unreadable_files(settings), user_and_state_dir(settings)]
             .concat();
-    match run::uses_kubernetes(settings, kube_clients::has_default_host()) {
+    match uses_kubernetes(settings, has_default_host()) {
         Ok(true) => findings.extend(kubeconfigs(settings)),
         Ok(false) if settings.state_dir.value.is_none() => findings.extend(missing_storage(settings)),
         Ok(false) => {}

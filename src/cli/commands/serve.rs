@@ -3,15 +3,12 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, bail};
+use mcdns_daemon::{Builder, initial_findings};
 use mcdns_model::check::with_help;
 use mcdns_runtime::{ChangeLog, DnsServer, State};
 use mcdns_sources::inputs::ZoneSource;
 
-use super::{
-    Outcome,
-    daemon::{Builder, initial_findings},
-    single_thread_runtime,
-};
+use super::{Outcome, PROGRAM, single_thread_runtime};
 use crate::{output::Output, settings::Settings};
 
 /// Serves until a signal ends it.
@@ -22,7 +19,7 @@ pub(super) fn serve(paths: &[PathBuf], settings: &Settings, output: Output) -> R
             "use `mcdns run`, with the file in serve.zones[].file"
         ));
     }
-    let mut builder = Builder::new(settings)?;
+    let mut builder = Builder::new(settings, PROGRAM)?;
     let progress = output.progress("reading master files");
     let (files, first) = ZoneSource::launch(paths, settings, builder.components.setup.state.as_ref())?;
     progress.finish_and_clear();

@@ -5,6 +5,7 @@
 
 use anyhow::Result;
 use mcdns_config::Settings;
+use mcdns_daemon::has_default_host;
 use mcdns_model::check::CommandFlags;
 
 use super::{admin_port::AdminPort, kube_clients, live};
@@ -36,7 +37,7 @@ impl<'a> ServerChoice<'a> {
         self.admin.is_none()
             && (live::is_preferred(self.host, self.settings)
                 || live::is_configured(self.settings)
-                || kube_clients::has_default_host())
+                || has_default_host())
     }
 
     /// Prefers the local server.

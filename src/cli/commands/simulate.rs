@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use http::Method;
 use mcdns_admin::{Topology, describe_estimates};
+use mcdns_daemon::publishers::{destinations, publisher_views};
 use mcdns_engine::{
     Engine, ReadinessTimes, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival,
 };
@@ -15,7 +16,6 @@ use super::{
     Outcome,
     admin_port::{AdminPort, LONG_TIMEOUT},
     live, load,
-    publishers::{destinations, publisher_views},
     server_choice::ServerChoice,
 };
 use crate::{

@@ -12,7 +12,7 @@ use mcdns_control::{
 use mcdns_dynamic_zones::NoStorage;
 use mcdns_engine::UnknownLocation;
 use mcdns_model::check::{ErrorWithHelp, HasHelp, Help};
-use mcdns_sources::{inputs::OpenError, kubernetes::ClientError};
+use mcdns_sources::{HostListError, inputs::OpenError, kubernetes::ClientError};
 
 /// An error with its causes on one line, followed by a line for each help.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
@@ -61,6 +61,7 @@ fn helps_of(error: &(dyn Error + 'static)) -> Option<Vec<Help>> {
         of::<EndpointError>,
         of::<ErrorWithHelp>,
         of::<Failure>,
+        of::<HostListError>,
         of::<LinkError>,
         of::<NoStorage>,
         of::<OpenError>,

@@ -5,7 +5,7 @@
 //! 1. Implement `Source` here, following `skydns.rs`. Report a gap until everything is read, or mcdns will answer
 //!    NXDOMAIN for the source's names and delete them.
 //! 2. Declare its settings in `src/config/schema.rs` and `src/config/lib.rs`.
-//! 3. Open it in `add_sources` in `src/cli/commands/run.rs`, and pass it its saved objects.
+//! 3. Open it in `add_sources` in `src/daemon/sources.rs`, and pass it its saved objects.
 
 mod addresses;
 pub(crate) mod contexts;

@@ -40,7 +40,7 @@ pub(super) fn key_of(record: &ObjectKey) -> Option<ObjectKey> {
 }
 
 /// Derives member objects from the status of a record object. `text` is that object as JSON.
-pub fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
+pub(super) fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation> {
     derive_objects(text, record).into_iter().map(|(_, key, object)| Observation { key, object: Some(object) }).collect()
 }
 

@@ -25,7 +25,7 @@ const MAX_LIST: u64 = 128 << 20;
 
 /// Lists the clusters that are registered in Karmada, Argo CD or Flomesh, where enabled, and adds them to
 /// `observations`. Each cluster is marked as read. A failed list gives a finding.
-pub async fn add_inventories(
+pub(super) async fn add_inventories(
     host: &Client,
     karmada: &Client,
     options: &DiscoveryOptions,

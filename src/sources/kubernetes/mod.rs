@@ -36,6 +36,7 @@ mod crd;
 mod credentials;
 pub(crate) mod error;
 mod health;
+pub(crate) mod host_list;
 pub(crate) mod host_status;
 pub(crate) mod inventory_list;
 pub mod kubeconfig;

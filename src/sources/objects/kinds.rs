@@ -355,7 +355,7 @@ impl ResourceType {
     }
 
     /// Returns the path at which one-off commands list the preferred version in the host; `None` if they do not.
-    pub fn listing_path(&self, system_namespace: &str) -> Option<String> {
+    pub(crate) fn listing_path(&self, system_namespace: &str) -> Option<String> {
         let namespace = match self.listing {
             Listing::AllNamespaces => None,
             Listing::SystemNamespace => Some(system_namespace),

@@ -12,6 +12,7 @@ mod zones;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use mcdns_daemon::Builder;
 use mcdns_dns::OwnerName;
 use mcdns_model::collections::CollectBTree as _;
 use mcdns_runtime::SourceEvent;
@@ -22,7 +23,7 @@ use mcdns_sources::{
 };
 
 use self::{clusters::Clusters, files::Files};
-use super::{Outcome, daemon::Builder, kube_clients, run};
+use super::{Outcome, PROGRAM, kube_clients};
 use crate::{
     args::Try,
     output::{Output, plural, quote},
@@ -112,16 +113,16 @@ async fn serve(
     settings: &Settings,
     output: Output,
 ) -> Result<Outcome> {
-    let mut builder = Builder::new(settings)?;
-    run::add_options(&mut builder, StaticRecords::launch(settings, None), settings);
+    let mut builder = Builder::new(settings, PROGRAM)?;
+    builder.add_options(StaticRecords::launch(settings, None), settings);
     builder.admin.selection.members.kubernetes = Some(source.handle().clone());
     builder.admin.selection.needs_no_label = true;
     builder.components.add_source(ClientSource::launch(settings));
     builder.components.add_source(files.follow(settings)?);
     builder.components.add_source((source, first));
-    run::add_resolver(&mut builder, settings.hosts.value.as_deref(), Vec::new())?;
-    run::add_prober(&mut builder, settings, &[])?;
-    run::add_logs(&mut builder, output);
+    builder.add_resolver(settings.hosts.value.as_deref(), Vec::new())?;
+    builder.add_prober(settings, &[])?;
+    builder.add_logs(output.is_log());
     let (runtime, admin) = Box::pin(builder.start(settings)).await?;
     let announce =
         |state: &_, server: &_| summary::Started { state, server, admin, zone, clusters }.print(settings, output);

@@ -5,6 +5,7 @@ use std::{
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
+use mcdns_daemon::initial_findings;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     check::{OneLine, Severity},
@@ -15,7 +16,6 @@ use mcdns_runtime::{DnsServer, State};
 
 use super::{Clusters, DOMAIN, zones};
 use crate::{
-    commands::daemon::initial_findings,
     output::{Output, Paint, plural, quote},
     settings::Settings,
 };

@@ -29,7 +29,11 @@ use crate::kubernetes::{
 
 /// Returns events for the links, reports and heartbeats in a host, with findings. A failure to list the Sites is
 /// ignored, unless the local report `own` shows that the site is linked.
-pub async fn read_sites(client: &Client, namespace: &str, own: Option<&SiteReport>) -> (Vec<SiteEvent>, Vec<Finding>) {
+pub(crate) async fn read_sites(
+    client: &Client,
+    namespace: &str,
+    own: Option<&SiteReport>,
+) -> (Vec<SiteEvent>, Vec<Finding>) {
     let (mut memory, is_linked) = (LinkMemory::default(), own.is_some_and(|report| report.site.is_some()));
     if let Some(report) = own {
         memory.note_report(report);

@@ -12,7 +12,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::State;
 
-use crate::commands::delegation;
+use crate::delegation;
 
 /// Whether each queried address answers for the zone.
 pub(super) type Answers = SortedMap<IpAddr, bool>;

@@ -19,6 +19,7 @@ use std::{
 use anyhow::{Context, Result};
 use futures::future::join_all;
 use hickory_proto::rr::{Name, RecordType};
+use mcdns_config::Settings;
 use mcdns_engine::UnaddressedServer;
 use mcdns_model::{
     check::{Finding, Reason, Severity},
@@ -31,8 +32,7 @@ use mcdns_sites::{SiteEvent, tiers};
 use tokio::time::{Instant, sleep};
 
 use self::{advertise::Installation, service::DnsService, zone::Zone};
-use super::dns_client;
-use crate::settings::Settings;
+use crate::dns_client;
 
 const NAME_SERVERS: SourceId = SourceId("self-check");
 const TIERS: SourceId = SourceId("tiers");
@@ -202,7 +202,7 @@ impl SelfCheck {
 }
 
 /// Returns the addresses that the self-check advises for a name server without any: those of the installation's DNS Service.
-pub(super) async fn advised_addresses(host: &kube::Client, system_namespace: &str) -> Option<BTreeSet<IpAddr>> {
+pub async fn advised_addresses(host: &kube::Client, system_namespace: &str) -> Option<BTreeSet<IpAddr>> {
     // The chart gives the Service the name of the ConfigMap with the settings.
     let maps = mcdns_control::join::settings_maps(host, system_namespace).await.ok()?;
     let metadata = &maps.iter().find(|map| mcdns_control::join::settings_text(map).is_some())?.metadata;

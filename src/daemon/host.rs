@@ -1,11 +1,12 @@
 //! Sets up the Kubernetes side of `mcdns run`: the source that watches the host and its members, and the controller
 //! that elects the leader and writes to the host.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, env, sync::Arc};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use futures::future::BoxFuture;
 use mcdns_admin::host_metrics::{collect_sources, collect_tokens, collect_writer};
+use mcdns_config::Settings;
 use mcdns_control::{
     controller::{Controller, HostEvent, Progress},
     delegate::Delegate,
@@ -26,8 +27,22 @@ use mcdns_sources::{
 };
 use tokio::sync::{mpsc, watch};
 
-use super::{daemon::Builder, kube_clients, self_check, token_expiry};
-use crate::settings::Settings;
+use crate::{Builder, self_check, token_expiry};
+
+/// Whether the environment points to a cluster: there is a kubeconfig, or this process runs in a Pod.
+pub fn has_default_host() -> bool {
+    let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
+    is_set("KUBECONFIG")
+        || is_set("KUBERNETES_SERVICE_HOST")
+        || env::home_dir().is_some_and(|home| home.join(".kube/config").exists())
+}
+
+/// Creates a client for the Karmada API server, if the settings have a separate kubeconfig for it.
+pub async fn karmada_client(settings: &Settings) -> Result<Option<kube::Client>> {
+    let file = settings.discovery.karmada.as_ref().and_then(|karmada| karmada.kubeconfig.as_deref());
+    let Some(file) = file else { return Ok(None) };
+    host_client(Some(file), None).await.map(Some).context("sources.karmada.kubeconfig cannot be used")
+}
 
 /// Adds the source and the controller. Returns the leadership for publishers, and the storage for records that
 /// external-dns sends to the webhook.
@@ -39,7 +54,7 @@ pub(super) async fn add(
     let kubernetes = &settings.kubernetes;
     let client = host_client(kubernetes.kubeconfig.value.as_deref(), kubernetes.context.value.as_deref()).await?;
     builder.host = Some(client.clone());
-    let karmada = kube_clients::karmada(settings).await?;
+    let karmada = karmada_client(settings).await?;
     let (sender, events) = mpsc::unbounded_channel();
     let saved = saved_report(builder.components.setup.state.as_ref());
     let report_changes = ReportChanges::default();

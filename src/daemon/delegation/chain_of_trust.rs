@@ -19,10 +19,10 @@ use mcdns_model::{
     command, help,
 };
 
-use super::dns_client;
+use crate::dns_client;
 
 /// The DNSKEY and SOA RRsets at a server, with their signatures.
-pub(super) struct ApexRecords(Vec<Record>);
+pub struct ApexRecords(Vec<Record>);
 
 /// Why a server's records were not found to be valid.
 enum Problem {
@@ -32,11 +32,13 @@ enum Problem {
     Unsupported(String),
 }
 
-pub(super) async fn query_parent(server: SocketAddr, apex: Name) -> Result<Vec<DS>> {
+/// Asks a server of the parent zone for the DS records.
+pub async fn query_parent(server: SocketAddr, apex: Name) -> Result<Vec<DS>> {
     Ok(data(&records(server, &apex, RecordType::DS).await?).cloned().collect())
 }
 
-pub(super) async fn query_server(server: SocketAddr, apex: Name) -> Result<ApexRecords> {
+/// Asks a server of the zone for its keys and signatures.
+pub async fn query_server(server: SocketAddr, apex: Name) -> Result<ApexRecords> {
     Ok(ApexRecords(
         [records(server, &apex, RecordType::DNSKEY).await?, records(server, &apex, RecordType::SOA).await?].concat(),
     ))
@@ -55,7 +57,7 @@ fn data<'r, T: RecordData + 'r>(records: &'r [Record]) -> impl Iterator<Item = &
 
 /// Checks a signed zone: each set of DS records must validate each server. A finding with the severity `Info` says
 /// what could not be checked.
-pub(super) fn verify(
+pub fn verify(
     apex: &OwnerName,
     name: &Name,
     parents: &[(String, Result<Vec<DS>>)],
@@ -109,16 +111,17 @@ impl Problem {
 }
 
 /// Whether a DS refers to a key of the zone `name`.
-pub(super) fn matches(name: &Name, ds: &DS, key: &DNSKEY) -> bool {
+pub(crate) fn matches(name: &Name, ds: &DS, key: &DNSKEY) -> bool {
     !matches!(ds.digest_type(), DigestType::Unknown(_)) && ds.covers(name, key).unwrap_or(false)
 }
 
 impl ApexRecords {
-    pub(super) fn keys(&self) -> impl Iterator<Item = &DNSKEY> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &DNSKEY> {
         data(&self.0)
     }
 
-    pub(super) fn has_keys(&self) -> bool {
+    /// Whether the server has returned a key.
+    pub fn has_keys(&self) -> bool {
         self.keys().next().is_some()
     }
 

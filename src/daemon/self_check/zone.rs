@@ -13,6 +13,7 @@ use hickory_proto::{
     dnssec::{Algorithm, DigestType, PublicKeyBuf, rdata::DNSKEY},
     rr::Name,
 };
+use mcdns_config::Settings;
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::{
     check::{
@@ -31,12 +32,9 @@ use super::{
     service::{DnsService, OwnServer},
 };
 use crate::{
-    commands::{
-        chain_of_trust,
-        delegation::{self, DNS_PORT, filter_servers, query_all},
-        dns_client::has_route,
-    },
-    settings::Settings,
+    delegation,
+    delegation::{DNS_PORT, chain_of_trust, filter_servers, query_all},
+    dns_client::has_route,
 };
 
 /// Addresses to query, each with its name for messages.

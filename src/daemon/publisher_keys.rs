@@ -2,11 +2,10 @@
 
 use std::{future, pin::Pin, sync::Arc};
 
+use mcdns_config::Settings;
 use mcdns_runtime::{Source, SourceEvent};
 use mcdns_serve::KeyRing;
 use tokio::sync::watch;
-
-use crate::settings::Settings;
 
 /// The current keys. It implements [`Source`] only to be notified of reloads.
 pub(super) struct PublisherKeys(watch::Sender<KeyRing>);

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_config::Provider;
+use mcdns_config::{DestinationSettings, Provider, ProviderSection, Settings};
 use mcdns_dns::OwnerName;
 use mcdns_memory::{Memory, Store};
 use mcdns_model::{
@@ -16,8 +16,7 @@ use mcdns_publish::{
     Destination, Neighbour, OmittedLevels, Overlap, Publisher, PublisherViews, SettingError, delegation::parent,
 };
 
-use super::publisher_keys::PublisherKeys;
-use crate::settings::{DestinationSettings, ProviderSection, Settings};
+use crate::publisher_keys::PublisherKeys;
 
 /// Validates the provider sections, for [`Settings::resolve_with`].
 pub fn check_providers(settings: &Settings) -> Vec<Finding> {
@@ -25,12 +24,12 @@ pub fn check_providers(settings: &Settings) -> Vec<Finding> {
 }
 
 /// The thresholds of the publishers' deletion guard.
-pub(super) fn guard_options(settings: &Settings) -> GuardOptions {
+pub fn guard_options(settings: &Settings) -> GuardOptions {
     GuardOptions { percent: settings.deletion_guard.published_percent.value as usize, ..GuardOptions::default() }
 }
 
 /// The destinations of the settings, in order. Entries that their provider refuses are reported as findings instead.
-pub(crate) fn destinations(settings: &Settings) -> (Vec<Destination>, Vec<Finding>) {
+pub fn destinations(settings: &Settings) -> (Vec<Destination>, Vec<Finding>) {
     destinations_with(settings, &PublisherKeys::new(settings))
 }
 
@@ -80,7 +79,7 @@ pub(super) fn destinations_with(settings: &Settings, keys: &PublisherKeys) -> (V
 }
 
 /// The view and the levels of each publisher.
-pub(crate) fn publisher_views(settings: &Settings) -> PublisherViews {
+pub fn publisher_views(settings: &Settings) -> PublisherViews {
     let entries = settings.publish.value.to.iter();
     let omitted_by = |publishers: &[&DestinationSettings]| {
         let lacks = |level| publishers.iter().any(|one| !one.levels.contains(&level));
@@ -129,7 +128,7 @@ fn publisher(
 }
 
 /// Returns the JSON Schema of the settings, with the keys of each provider.
-pub(super) fn settings_schema() -> serde_json::Value {
+pub fn settings_schema() -> serde_json::Value {
     let keys = |provider| match provider {
         Provider::Etcd => Some(&mcdns_etcd::SETTINGS_HELP[..]),
         Provider::Route53 => Some(&mcdns_route53::SETTINGS_HELP[..]),
@@ -263,10 +262,10 @@ fn provider_finding(section: &ProviderSection, SettingError { key, message, help
 
 #[cfg(test)]
 mod tests {
+    use mcdns_config::{Flags, SettingsError};
     use rstest::rstest;
 
     use super::*;
-    use crate::settings::{Flags, SettingsError};
 
     #[rstest]
     #[case::child_zone_in_one_etcd(

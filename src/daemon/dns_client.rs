@@ -1,11 +1,10 @@
-//! Queries to name servers, for the commands that compare answers.
+//! Queries to name servers, for the self-check and the commands that compare answers.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     time::Duration,
 };
 
-use crate::output::Output;
 use anyhow::{Context, Result, bail, ensure};
 use hickory_proto::{
     op::{Edns, Message, MessageType, OpCode, Query, ResponseCode},
@@ -31,12 +30,12 @@ const UDP_ATTEMPTS: usize = 2;
 const UDP_PAYLOAD_SIZE: u16 = 1232;
 
 /// Sends a non-recursive query over UDP, and retries over TCP if the response is truncated.
-pub(super) async fn query(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+pub(crate) async fn query(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
     query_for_client(None, server, name, record_type).await
 }
 
 /// Like [`query`], with the client's /24 as the EDNS Client Subnet (RFC 7871).
-pub(super) async fn query_for_client(
+pub async fn query_for_client(
     client: Option<Ipv4Addr>,
     server: SocketAddr,
     name: &Name,
@@ -50,7 +49,7 @@ pub(super) async fn query_for_client(
 }
 
 /// Like [`query`], with the DO bit set to request signatures (RFC 3225).
-pub(super) async fn query_signed(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+pub(crate) async fn query_signed(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
     let mut request = request(name, record_type, false);
     request.edns.get_or_insert_with(Edns::new).set_dnssec_ok(true);
     exchange(server, &request).await
@@ -62,30 +61,30 @@ async fn exchange(server: SocketAddr, request: &Message) -> Result<Message> {
 }
 
 /// Sends a non-recursive query over TCP.
-pub(super) async fn query_tcp(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
+pub(crate) async fn query_tcp(server: SocketAddr, name: &Name, record_type: RecordType) -> Result<Message> {
     exchange_tcp(server, &request(name, record_type, false)).await
 }
 
 /// The records of this type that a resolver finds.
-pub(super) async fn resolve(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
+pub(crate) async fn resolve(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
     Ok(answer_data(exchange(resolver, &request(name, record_type, true)).await?, record_type))
 }
 
 /// Like [`resolve`], but SERVFAIL and REFUSED are errors, so an empty result means that there is no such record.
-pub(super) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
+pub(crate) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_type: RecordType) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, record_type, true)).await?;
     ensure_resolved(&answer)?;
     Ok(answer_data(answer, record_type))
 }
 
 /// Like [`resolve`], for the NS records that the name itself owns.
-pub(super) async fn resolve_name_servers(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
+pub async fn resolve_name_servers(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
     Ok(own_name_servers(answer, name))
 }
 
 /// Like [`resolve_strictly`], for the NS records that the name itself owns.
-pub(super) async fn resolve_name_servers_strictly(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
+pub(crate) async fn resolve_name_servers_strictly(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
     ensure_resolved(&answer)?;
     Ok(own_name_servers(answer, name))
@@ -110,7 +109,7 @@ fn answer_data(answer: Message, record_type: RecordType) -> Vec<RData> {
 }
 
 /// Resolves a host name to its sorted IPv4 and IPv6 addresses. Failed lookups are ignored.
-pub(super) async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
+pub async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
     let mut found = Vec::new();
     for record_type in [RecordType::A, RecordType::AAAA] {
         found.extend(resolve(resolver, host, record_type).await.unwrap_or_default().iter().filter_map(address_of));
@@ -121,7 +120,7 @@ pub(super) async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> 
 }
 
 /// The address in an A or AAAA record.
-pub(super) fn address_of(data: &RData) -> Option<IpAddr> {
+pub(crate) fn address_of(data: &RData) -> Option<IpAddr> {
     match data {
         RData::A(address) => Some(address.0.into()),
         RData::AAAA(address) => Some(address.0.into()),
@@ -130,24 +129,15 @@ pub(super) fn address_of(data: &RData) -> Option<IpAddr> {
 }
 
 /// The first `nameserver` of resolv.conf(5).
-pub(super) fn system_resolver() -> Option<SocketAddr> {
+pub fn system_resolver() -> Option<SocketAddr> {
     let text = std::fs::read_to_string("/etc/resolv.conf").ok()?;
     let mut addresses = text.lines().filter_map(|line| line.trim().strip_prefix("nameserver"));
     let address = addresses.find_map(|rest| rest.trim().parse::<IpAddr>().ok())?;
     Some(SocketAddr::new(address, 53))
 }
 
-/// The servers that this machine has a route to, with their names; reports the others as not queried.
-pub(super) fn reachable(servers: Vec<(String, SocketAddr)>, output: Output) -> Vec<(String, SocketAddr)> {
-    let (reachable, others): (Vec<_>, Vec<_>) = servers.into_iter().partition(|(_, address)| has_route(*address));
-    for (name, _) in others {
-        output.say(&format!("{name} is not queried: this machine has no route to it"));
-    }
-    reachable
-}
-
 /// False if this machine has no route to an IPv6 address, which is common. Nothing is sent.
-pub(super) fn has_route(server: SocketAddr) -> bool {
+pub fn has_route(server: SocketAddr) -> bool {
     server.is_ipv4() || std::net::UdpSocket::bind(any_address(server)).and_then(|socket| socket.connect(server)).is_ok()
 }
 
