@@ -49,7 +49,7 @@ pub(super) struct Ban {
 /// top-level modules.
 pub(super) const PURE: [&str; 5] = ["src/dns", "src/model", "src/zone", "src/plan", "src/engine"];
 /// The crates that the tests of every crate may use.
-pub(super) const FOR_ALL_TESTS: [&str; 2] = ["features", "scale"];
+pub(super) const FOR_ALL_TESTS: [&str; 3] = ["builders", "features", "scale"];
 
 const NONE: CrateSet = CrateSet::These(&[]);
 const SUPPORT: CrateSet = CrateSet::These(&["tests/support"]);
@@ -401,6 +401,15 @@ pub(super) const RULES: &[CrateRules] = &[
         banned: &[],
         banned_transitively: &[],
         reason: "tests of every crate use it",
+    },
+    CrateRules {
+        directory: "tests/builders",
+        may_use: CrateSet::PureAnd(&["src/sources"]),
+        tests_may_use: NONE,
+        purpose: Purpose::Testing,
+        banned: &[],
+        banned_transitively: &[],
+        reason: "it only parses manifests and loads an engine",
     },
     CrateRules {
         directory: "tests/fuzzing",

@@ -2,18 +2,14 @@
 
 use std::sync::{Arc, Mutex};
 
+use builders::{cluster_at, domain, items, member, resolves};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_memory::{Memory, Store};
-use mcdns_model::{
-    ClusterFact, ClusterName, Condition, ConditionStatus, DomainFact, HostAddressesFact, IngressRecordFact,
-    LoadBalancerItem, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
-};
+use mcdns_model::{ConditionStatus, IngressRecordFact, ObjectKey, Observation, Resource, ResourceKind, Timestamp};
 use mcdns_plan::{GuardOptions, ManagerId, PlanOptions, RecordSet, SkipReason};
 use mcdns_publish::{EngineSource, PublishedZone, Scope};
 use tokio::sync::watch;
-
-const SYSTEM: &str = "kube-federation-system";
 
 fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")
@@ -21,42 +17,23 @@ fn name(text: &str) -> OwnerName {
 
 /// An Ingress `www` behind lb1.test and lb2.test, each in a cluster, and `api` behind lb2.test alone.
 fn federation() -> Vec<Observation> {
-    let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
-    let mut observations = vec![Observation::new(
-        ObjectKey::host(ResourceKind::Domain, SYSTEM, "galactic"),
-        Resource::Domain(domain.into()),
-    )];
+    let mut observations = vec![domain("galactic", "example.com")];
     for record in ["www", "api"] {
         let hosts = vec![format!("{record}.example.com")];
         let fact = Resource::IngressRecord(IngressRecordFact { hosts, ttl: 60 });
         observations.push(Observation::new(ObjectKey::host(ResourceKind::IngressRecord, "shop", record), fact));
     }
     for (cluster, host, records) in [("c1", "lb1.test", &["www"][..]), ("c2", "lb2.test", &["www", "api"])] {
-        let ready = Some(Condition { status: ConditionStatus::True, since: None, reason: None });
-        let fact = ClusterFact { ready, region: Some(format!("r-{cluster}").into()), ..ClusterFact::default() };
-        observations.push(Observation::new(
-            ObjectKey::host(ResourceKind::Cluster, SYSTEM, cluster),
-            Resource::Cluster(fact.into()),
-        ));
-        let cluster = ClusterName::from(cluster);
-        observations.push(Observation::new(ObjectKey::observed_member(&cluster), Resource::Member));
+        observations.push(cluster_at(cluster, &format!("r-{cluster}/"), ConditionStatus::True));
+        observations.push(member(cluster));
         for record in records {
-            let items = vec![LoadBalancerItem { ip: None, hostname: Some(host.into()) }];
             observations.push(Observation::new(
-                ObjectKey::member(&cluster, ResourceKind::Ingress, "shop", record),
-                Resource::LoadBalancer(items),
+                ObjectKey::member(&cluster.into(), ResourceKind::Ingress, "shop", record),
+                Resource::LoadBalancer(items(&[host])),
             ));
         }
     }
     observations
-}
-
-fn answer(host: &str, addresses: &[&str]) -> Observation {
-    let addresses = addresses.iter().map(|address| address.parse().expect("an address")).collect();
-    Observation::new(
-        ObjectKey::host_addresses(host),
-        Resource::HostAddresses(HostAddressesFact { addresses, ttl: None }),
-    )
 }
 
 /// A newly started process that publishes to the store.
@@ -106,21 +83,21 @@ impl Process {
 async fn a_restart_during_a_resolver_outage_deletes_nothing() {
     let store = Store::new([name("example.com")]);
     let mut before = Process::start(&store);
-    before.observe(answer("lb1.test", &["192.0.2.1"]));
-    before.observe(answer("lb2.test", &["192.0.2.2"]));
+    before.observe(resolves("lb1.test", &["192.0.2.1"]));
+    before.observe(resolves("lb2.test", &["192.0.2.2"]));
     let all = ["api.example.com 192.0.2.2", "www.example.com 192.0.2.1 192.0.2.2"];
     assert_eq!(before.publish().await, all);
     drop(before);
 
     let mut after = Process::start(&store);
     assert_eq!(after.publish().await, all, "nothing is known of either load balancer");
-    after.observe(answer("lb1.test", &["192.0.2.9"]));
+    after.observe(resolves("lb1.test", &["192.0.2.9"]));
     assert_eq!(after.publish().await, all, "half of www is not known");
     let skipped: Vec<String> =
         after.zone.last_plan().skipped.iter().map(|one| format!("{}: {}", one.owner, one.why)).collect();
     let why = "the existing records stay for now: no resolver has answered for the load balancer lb2.test yet";
     assert_eq!(skipped, [format!("api.example.com: {why}"), format!("www.example.com: {why}")]);
-    after.observe(answer("lb2.test", &[]));
+    after.observe(resolves("lb2.test", &[]));
     assert_eq!(after.publish().await, [all[0], "www.example.com 192.0.2.9"], "a negative answer deletes no name");
     assert_eq!(after.zone.last_plan().skipped.len(), 1);
 }
@@ -129,9 +106,9 @@ async fn a_restart_during_a_resolver_outage_deletes_nothing() {
 async fn a_new_name_is_published_with_the_addresses_resolved_so_far() {
     let store = Store::new([name("example.com")]);
     let mut process = Process::start(&store);
-    process.observe(answer("lb1.test", &["192.0.2.1"]));
+    process.observe(resolves("lb1.test", &["192.0.2.1"]));
     assert_eq!(process.publish().await, ["www.example.com 192.0.2.1"]);
-    process.observe(answer("lb1.test", &["192.0.2.9"]));
+    process.observe(resolves("lb1.test", &["192.0.2.9"]));
     assert_eq!(process.publish().await, ["www.example.com 192.0.2.1"], "existing records are kept");
     assert!(process.zone.last_plan().skipped.iter().all(|one| matches!(one.why, SkipReason::Unsettled(_))));
 }

@@ -7,11 +7,12 @@ use std::{
 };
 
 use battery::TestSite;
+use builders::{SYSTEM, domain, member};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{EmptyLevels, Engine, Setup};
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, HostAddressesFact, ObjectKey, Observation, Resource,
-    ResourceKind, Scope as ObjectScope, Timestamp,
+    ClusterFact, Condition, ConditionStatus, HostAddressesFact, ObjectKey, Observation, Resource, ResourceKind,
+    Scope as ObjectScope, Timestamp,
     discovery::{DiscoveryOptions, ServiceFact, SliceFact, SourceKind},
     report::{ListId, Substitution},
     steering::Target,
@@ -34,7 +35,6 @@ use crate::{
 const HOST: &str = "web.example.com";
 const CDN: &str = "shop.cdn.test";
 const OTHER_LB: &str = "lb.cloud.test";
-const SYSTEM: &str = "kube-federation-system";
 const FORMER: &str = "\"heritage=external-dns,external-dns/owner=default\"";
 
 /// An engine with the source `annotations`, and the members `a`, `b` and `c`.
@@ -53,8 +53,7 @@ impl Clusters {
         let options = DiscoveryOptions { sources: [SourceKind::Annotations].into(), ..DiscoveryOptions::default() };
         let engine = Engine::new(Setup { discovery: options, ..Setup::default() });
         let mut clusters = Self { engine: Arc::new(Mutex::new(engine)), changed: BTreeSet::new() };
-        let domain = Resource::Domain(Box::new(DomainFact { domain: APEX.to_owned(), ..DomainFact::default() }));
-        clusters.observe(&[Observation::new(ObjectKey::host(ResourceKind::Domain, SYSTEM, "fed"), domain)]);
+        clusters.observe(&[domain("fed", APEX)]);
         for (host, address) in
             [(OHIO_LB, "52.9.0.1"), (TOKYO_LB, "52.9.0.2"), (CDN, "52.9.0.3"), (OTHER_LB, "52.9.0.4")]
         {
@@ -64,7 +63,7 @@ impl Clusters {
         }
         for cluster in ["a", "b", "c"] {
             clusters.set_cordoned(cluster, false);
-            clusters.observe(&[Observation::new(ObjectKey::observed_member(&cluster.into()), Resource::Member)]);
+            clusters.observe(&[member(cluster)]);
         }
         clusters
     }

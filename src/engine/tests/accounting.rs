@@ -1,9 +1,10 @@
 //! Nothing is dropped silently: every name and target in the input is served or named in a finding.
 
+use builders::{base_objects, dns_endpoint, domain_for, ingress, ingress_record};
 use mcdns_dns::{OwnerName, Rrset, display_rdata};
 use proptest::{collection::vec, prelude::*, sample::select};
 
-use crate::federation::{Federation, base_objects, dns_endpoint, domain_for, ingress, ingress_record, with_static};
+use crate::federation::{Federation, with_static};
 
 const NAMES: &[&str] = &[
     "example.com",

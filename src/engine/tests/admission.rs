@@ -1,14 +1,13 @@
 //! The restrictions of a Domain apply to every kind of object that a tenant can create.
 
+use builders::{SYSTEM, base_objects, dns_endpoint, domain, domain_for, gone, in_family};
 use mcdns_model::{
     DomainRules, EndpointFamily, NamespaceRule, ObjectKey, Observation, RecordKind, Resource, ResourceKind,
     ServiceRecordFact,
 };
 use rstest::rstest;
 
-use crate::federation::{
-    Federation, SYSTEM, base_objects, dns_endpoint, domain, domain_for, gone, in_family, with_static,
-};
+use crate::federation::{Federation, with_static};
 
 #[rstest]
 fn a_dns_endpoint_of_another_namespace_gets_no_name(

@@ -1,5 +1,6 @@
 //! Following the printed advice for a conflict moves that name, and changes no other.
 
+use builders::{SYSTEM, created, dns_endpoint, host_object, items};
 use mcdns_engine::HolderRole;
 use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, NamespaceRule, ObjectKey, Observation, Resource, ResourceKind,
@@ -7,7 +8,7 @@ use mcdns_model::{
 };
 use rstest::rstest;
 
-use crate::federation::{Federation, SYSTEM, created, dns_endpoint, host_object, items};
+use crate::federation::Federation;
 
 const OPEN: &str = r#"[{namespace: "*", names: ["example.com", "*.example.com"]}]"#;
 const LISTED: &str = r#"[{namespace: "shop", names: ["example.com", "WWW.example.com.", "*.shop.example.com"]},

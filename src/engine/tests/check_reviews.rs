@@ -2,6 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use builders::{
+    cluster, dns_endpoint, domain, gone, ingress, ingress_record, member, resolves, service_alone, service_record,
+    slice,
+};
 use mcdns_dns::{RecordType, Rrset};
 use mcdns_engine::{CheckState, Engine};
 use mcdns_model::{
@@ -11,13 +15,7 @@ use mcdns_model::{
 use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
 
-use crate::{
-    federation::{
-        Federation, cluster, dns_endpoint, domain, gone, ingress, ingress_record, member, resolves, service_alone,
-        service_record, slice,
-    },
-    generators,
-};
+use crate::{federation::Federation, generators};
 
 /// A Ready cluster in the region `us`, in an availability zone of its own name.
 fn fact(name: &str, host: &str) -> ClusterFact {

@@ -1,14 +1,13 @@
 //! If two objects claim one name, the older one keeps it and the other loses only that name.
 
+use builders::{SYSTEM, base_objects, created, gone, host_object, ingress, ingress_record, service_record};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     DomainFact, EndpointFamily, EndpointsFact, ForeignRrset, NamespacedName, Observation, RecordId, RecordKind,
     Resource, ResourceKind, ServiceRecordFact,
 };
 
-use crate::federation::{
-    Federation, SYSTEM, base_objects, created, gone, host_object, ingress, ingress_record, lines, service_record,
-};
+use crate::federation::{Federation, lines};
 
 fn conditions(federation: &Federation, kind: RecordKind, name: &str) -> String {
     let key = RecordId::object(kind, NamespacedName::new("test", name));

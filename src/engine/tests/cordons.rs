@@ -1,15 +1,15 @@
 //! A cordoned cluster is out of all answers at once, and back at once.
 
+use builders::{
+    base_objects, cluster, cluster_at, domain, gone, ingress_record, items, member, member_object, service_record,
+};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
     Timestamp,
 };
 use rstest::rstest;
 
-use crate::federation::{
-    Federation, base_objects, cluster, cluster_at, domain, gone, ingress_record, items, lines, member, member_object,
-    service_record,
-};
+use crate::federation::{Federation, lines};
 
 /// The cluster at `place` (as in [`cluster_at`]), cordoned.
 fn cordoned(name: &str, place: &str, ready: ConditionStatus) -> Observation {

@@ -1,5 +1,6 @@
 //! A change recomputes and rewrites only the records that it concerns.
 
+use builders::{cluster, cluster_at, domain, gone, items, member, member_object, node, service_record};
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ClusterFact, ConditionStatus, RecordKind, Resource, ResourceKind, Scope, ServiceRecordFact, Unreadable,
@@ -7,10 +8,7 @@ use mcdns_model::{
     report::{ListId, Substitution},
 };
 
-use crate::{
-    federation::{Federation, cluster, cluster_at, domain, gone, items, member, member_object, node, service_record},
-    generators,
-};
+use crate::{federation::Federation, generators};
 
 #[test]
 fn a_failed_or_cordoned_member_changes_only_the_statuses_of_its_records() {

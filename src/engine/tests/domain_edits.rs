@@ -1,5 +1,6 @@
 //! An edit of a Domain that denies a served name is an error for an hour.
 
+use builders::{SYSTEM, base_objects, dns_endpoint, domain, domain_for, host_object, ingress_record, service_record};
 use mcdns_engine::{Engine, HolderRole, Setup};
 use mcdns_model::{
     DomainFact, Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
@@ -8,12 +9,7 @@ use mcdns_model::{
 };
 use rstest::rstest;
 
-use crate::{
-    admission::rules,
-    federation::{
-        Federation, SYSTEM, base_objects, dns_endpoint, domain, domain_for, host_object, ingress_record, service_record,
-    },
-};
+use crate::{admission::rules, federation::Federation};
 
 const START: Timestamp = Timestamp(1_800_000_000_000);
 const WWW: &str = "www.example.com (namespace test)";

@@ -1,10 +1,11 @@
 //! DNSEndpoints of service and ingress records.
 
+use builders::{base_objects, resolves, service};
 use mcdns_engine::{EmptyLevels, Options};
 use mcdns_model::{HostAddressesFact, ObjectKey, Observation, RecordKind, Resource, ServiceRecordFact};
 use rstest::rstest;
 
-use crate::federation::{Federation, PREFIX, base_objects, lines, resolves, service};
+use crate::federation::{Federation, PREFIX, lines};
 
 fn spec(change: impl FnOnce(&mut ServiceRecordFact)) -> ServiceRecordFact {
     let mut spec = ServiceRecordFact::default();

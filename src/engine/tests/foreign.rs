@@ -1,11 +1,12 @@
 //! How DNSEndpoints that mcdns did not write are served and published. The cases follow those of the CRD source of
 //! external-dns, where it has any.
 
+use builders::{created, dns_endpoint, in_family};
 use mcdns_dns::OwnerName;
 use mcdns_model::{EndpointFamily, Observation, ServiceRecordFact};
 use rstest::rstest;
 
-use crate::federation::{Federation, created, dns_endpoint, in_family};
+use crate::federation::Federation;
 
 fn object(name: &str, lines: &[&str]) -> Observation {
     dns_endpoint("test", name, lines)

@@ -2,6 +2,9 @@
 
 mod returns;
 
+use builders::{
+    SYSTEM, base_objects, created, dns_endpoint, domain, domain_for, gone, host_object, items, service_record,
+};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, HolderRole, Remote, Scenario, Setup, SharedHolds, Simulator};
 use mcdns_model::{
@@ -15,10 +18,7 @@ use rstest::rstest;
 
 use self::Kind::{Alias, Record, Route, Service};
 use crate::{
-    federation::{
-        Federation, SYSTEM, base_objects, created, dns_endpoint, domain, domain_for, gone, host_object, items,
-        service_record, with_static,
-    },
+    federation::{Federation, with_static},
     generators,
 };
 

@@ -9,15 +9,16 @@ mod teams;
 
 use std::collections::BTreeSet;
 
+use builders::{
+    SYSTEM, backends, cluster, cluster_at, created, domain, gone, host_object, ingress_record, items, member,
+    member_object, node, slice,
+};
 use mcdns_model::{
     ClusterFact, ClusterName, ConditionStatus, DomainFact, EndpointsFact, InventoryReport, ObjectKey, Observation,
     Resource, ResourceKind, Timestamp, check::Reason,
 };
 
-use crate::federation::{
-    Federation, SYSTEM, backends, cluster, cluster_at, created, domain, gone, host_object, ingress_record, items,
-    member, member_object, node, slice,
-};
+use crate::federation::Federation;
 
 /// A federation with `count` ingress records, each with an Ingress in c1.
 fn federation(count: usize) -> (Federation, Vec<Observation>) {

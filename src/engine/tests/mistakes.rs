@@ -1,9 +1,10 @@
 //! Names and targets that are almost certainly mistakes get a finding with the likely correction.
 
+use builders::{base_objects, dns_endpoint, domain};
 use mcdns_model::{RecordKind, ServiceRecordFact};
 use rstest::rstest;
 
-use crate::federation::{Federation, base_objects, dns_endpoint, domain, with_static};
+use crate::federation::{Federation, with_static};
 
 #[rstest]
 #[case("a.example.com CNAME 60 192.0.2.1", false, "use recordType A")]

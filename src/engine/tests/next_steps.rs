@@ -1,9 +1,10 @@
 //! Findings and hints must suggest the right next step.
 
+use builders::{cluster_at, domain, ingress, ingress_record, node, service_record};
 use mcdns_dns::OwnerName;
 use mcdns_model::{ConditionStatus, RecordKind, ServiceRecordFact};
 
-use crate::federation::{Federation, cluster_at, domain, ingress, ingress_record, node, service_record};
+use crate::federation::Federation;
 
 /// Message and help of the findings with this code.
 fn messages(federation: &Federation, code: &str) -> Vec<String> {

@@ -1,12 +1,10 @@
 //! Names are shared by type: A and AAAA go together, and only a CNAME excludes other types.
 
+use builders::{base_objects, dns_endpoint, gone, ingress, ingress_record, service_alone, service_record};
 use mcdns_model::{RecordKind, ServiceRecordFact};
 use rstest::rstest;
 
-use crate::federation::{
-    Federation, PREFIX, base_objects, dns_endpoint, gone, ingress, ingress_record, service_alone, service_record,
-    with_static,
-};
+use crate::federation::{Federation, PREFIX, with_static};
 
 const MX: &str = "MX 10 mail.example.net.";
 

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use builders::{SYSTEM, base_objects, cluster_at, domain, entry, items, member, service_record};
 use mcdns_dns::{RecordType, Rrset, Serial, Soa, display_rdata};
 use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Setup, Simulator};
 use mcdns_model::{
@@ -28,7 +29,7 @@ use proptest::{
 };
 
 use crate::{
-    federation::{Federation, SYSTEM, base_objects, cluster_at, domain, entry, items, member, service_record},
+    federation::Federation,
     generators::{self, Draw, SOURCES, draw},
 };
 

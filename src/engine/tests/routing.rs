@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use builders::{base_objects, dns_endpoint, entry, gone, ingress_record};
 use mcdns_dns::{OwnerName, RecordType, Rrset};
 use mcdns_model::Routing;
 use mcdns_zone::{QueryName, explain_steering};
 use rstest::rstest;
 
-use crate::federation::{Federation, base_objects, dns_endpoint, entry, gone, ingress_record, with_static};
+use crate::federation::{Federation, with_static};
 
 const APP: &str = "app.example.com";
 

@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use builders::{
+    SYSTEM, backends, base_objects, cluster, cluster_at, domain, endpoints, gone, host_object, ingress, ingress_record,
+    items, member, member_object, node, placement, service, service_alone, service_record, slice,
+};
 use mcdns_engine::{Options, StatusEntries};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, EndpointsFact, NamespacedName, Observation, Origin,
@@ -9,11 +13,7 @@ use mcdns_model::{
 };
 use rstest::rstest;
 
-use crate::federation::{
-    Federation, SYSTEM, backends, base_objects, cluster, cluster_at, domain, endpoints, gone, host_object, ingress,
-    ingress_record, items, lines, member, member_object, node, placement, service, service_alone, service_record,
-    slice,
-};
+use crate::federation::{Federation, lines};
 
 const TWO: &str = "c1 us/us1: -; c2 eu/eu1: -";
 

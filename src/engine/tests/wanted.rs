@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use builders::{
+    backends, base_objects, cluster_at, dns_endpoint, domain, gone, ingress, items, member_object, resolves, service,
+    service_alone, service_record,
+};
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
 use mcdns_engine::Options;
 use mcdns_model::{
@@ -12,10 +16,7 @@ use mcdns_model::{
 use mcdns_plan::{Infrastructure, WantedName};
 use rstest::rstest;
 
-use crate::federation::{
-    Federation, PREFIX, backends, base_objects, cluster_at, dns_endpoint, domain, gone, ingress, items, member_object,
-    resolves, service, service_alone, service_record,
-};
+use crate::federation::{Federation, PREFIX};
 
 fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")

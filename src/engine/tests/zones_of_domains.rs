@@ -8,11 +8,10 @@ use mcdns_model::{
     DomainFact, EndpointFamily, ForeignRrset, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
 };
 
+use builders::{SYSTEM, base_objects, created, domain, gone, host_object, ingress_record, service_record};
 use rstest::rstest;
 
-use crate::federation::{
-    Federation, SYSTEM, base_objects, created, domain, gone, host_object, ingress_record, lines, service_record,
-};
+use crate::federation::{Federation, lines};
 
 fn name(text: &str) -> OwnerName {
     OwnerName::parse(text).expect("a name")

@@ -1,6 +1,7 @@
+use builders::{domain, gone};
 use mcdns_dns::Serial;
 use mcdns_engine::{Options, Setup, StaticZone, ZoneOptions};
-use mcdns_model::{Object, ObjectKey, Observation, zone_serial::PublishedSerial};
+use mcdns_model::{Observation, zone_serial::PublishedSerial};
 use mcdns_state::HistoryLimits;
 use mcdns_zone::{assembly, master};
 
@@ -166,12 +167,9 @@ fn a_serial_never_falls_when_a_master_file_loses_its_domain() {
     let serial = |server: &Server| server.engine.default_view().snapshot().zone(&apex).expect("a zone").soa().serial;
     for replicated in [false, true] {
         let mut server = Server { catalog: Catalog::new(Arc::default(), replicated), ..Server::new(options(1, &[])) };
-        let key = ObjectKey::host(mcdns_model::ResourceKind::Domain, "kube-federation-system", "d");
-        let fact = mcdns_model::DomainFact { domain: "example.com".to_owned(), ..Default::default() };
-        let object = Some(Arc::new(Object::new(mcdns_model::Resource::Domain(fact.into()))));
-        server.observe(&[Observation { key: key.clone(), object }]);
+        server.add_domain();
         let before = serial(&server);
-        server.observe(&[Observation { key, object: None }]);
+        server.observe(&[gone(domain("d", "example.com").key)]);
         assert!(serial(&server) >= before);
         assert_eq!(server.catalog.serial_findings(&server.engine).len(), 1);
         server.replace_options(options(2, &["a 60 TXT x"]));
@@ -195,10 +193,7 @@ fn colliding_versions() -> [Options; 2] {
 
 impl Server {
     fn add_domain(&mut self) {
-        let key = ObjectKey::host(mcdns_model::ResourceKind::Domain, "kube-federation-system", "d");
-        let fact = mcdns_model::DomainFact { domain: "example.com".to_owned(), ..Default::default() };
-        let object = Some(Arc::new(Object::new(mcdns_model::Resource::Domain(fact.into()))));
-        self.observe(&[Observation { key, object }]);
+        self.observe(&[domain("d", "example.com")]);
     }
 
     fn serial(&self) -> u32 {

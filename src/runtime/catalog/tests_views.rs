@@ -2,9 +2,7 @@
 
 use mcdns_dns::RecordType;
 use mcdns_engine::{NameServer, Options, Setup, ZoneOptions};
-use mcdns_model::{
-    DomainFact, Object, ObjectKey, Observation, Resource, ResourceKind, view::View, zone_serial::PublishedSerial,
-};
+use mcdns_model::{view::View, zone_serial::PublishedSerial};
 use mcdns_serve::{AccessList, Answer, Client, Policy, Responder, Transport};
 
 use super::*;
@@ -44,10 +42,7 @@ impl Replica {
             engine: Engine::new(Setup { options: options(1), views: views.into(), ..Setup::default() }),
             catalog: Catalog::new(Arc::default(), true),
         };
-        let key = ObjectKey::host(ResourceKind::Domain, "kube-federation-system", "d");
-        let fact = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
-        let object = Some(Arc::new(Object::new(Resource::Domain(fact.into()))));
-        this.commit(|engine| engine.load(&[Observation { key, object }], Some(NOW)));
+        this.commit(|engine| engine.load(&[builders::domain("d", "example.com")], Some(NOW)));
         this
     }
 

@@ -5,8 +5,8 @@ use std::{mem::take, net::IpAddr, sync::Arc, time::Duration};
 use futures::FutureExt as _;
 use mcdns_engine::{ReadinessTimes, Scenario, Simulation, Simulator};
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
-    discovery::{DiscoveryOptions, SYSTEM_NAMESPACE, SourceKind},
+    ClusterFact, Condition, ConditionStatus, Observation, Timestamp,
+    discovery::{DiscoveryOptions, SourceKind},
     traffic::{AddressVerdict, Drain, ProbeFlags, ProbeResult},
 };
 use mcdns_runtime::{Change, Commit, Input, RuntimeHandle, Setup, SourceEvent, SourceId, State};
@@ -167,9 +167,7 @@ impl Server {
     }
 
     fn all_objects(&self) -> Vec<Observation> {
-        let domain = DomainFact { domain: "example.com".to_owned(), ..DomainFact::default() };
-        let key = ObjectKey::host(ResourceKind::Domain, SYSTEM_NAMESPACE, "galactic");
-        let mut all = vec![Observation::new(key, Resource::Domain(domain.into()))];
+        let mut all = vec![builders::domain("galactic", "example.com")];
         all.extend((0..CLUSTERS.len()).map(|cluster| self.cluster_object(cluster)));
         for (number, workload) in self.workloads.iter().enumerate() {
             all.extend((0..workload.instances.len()).flat_map(|index| workload.objects(number, index)));
@@ -188,7 +186,7 @@ impl Server {
             availability_zones: vec![zone.into()],
             ..ClusterFact::default()
         };
-        Observation::new(ObjectKey::host(ResourceKind::Cluster, SYSTEM_NAMESPACE, name), Resource::Cluster(fact.into()))
+        builders::cluster(name, fact)
     }
 }
 

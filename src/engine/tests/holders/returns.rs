@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use builders::{dns_endpoint, domain, domain_for};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{HolderRole, Remote};
 use mcdns_model::{Object, Observation, Resource, Timestamp, view::parse_annotation};
@@ -11,10 +12,7 @@ use super::{
     Kind::{self, Alias, Record, Route, Service},
     WWW, claim, owner, stored, unstarted, with_base, withdraw,
 };
-use crate::{
-    federation::{Federation, dns_endpoint, domain, domain_for},
-    generators,
-};
+use crate::{federation::Federation, generators};
 
 const START: Timestamp = Timestamp(1_800_000_000_000);
 

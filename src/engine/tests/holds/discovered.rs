@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use builders::{cluster_at, domain, items, member};
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::{
     ConditionStatus, InventoryReport, NamespacedName, Observation, Resource, ResourceKind, Scope, Timestamp,
@@ -10,7 +11,7 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::all_gone;
-use crate::federation::{Federation, cluster_at, domain, items, member};
+use crate::federation::Federation;
 
 const NAME: &str = "web0.test.galactic.svc.example.com";
 

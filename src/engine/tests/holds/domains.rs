@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use builders::{SYSTEM, dns_endpoint, domain, domain_for, gone, host_object, service};
 use mcdns_engine::{Scenario, Simulator};
 use mcdns_model::{
     DomainFact, DomainRules, NamespaceRule, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
@@ -11,7 +12,7 @@ use rstest::rstest;
 
 use super::{checksum, federation};
 use crate::{
-    federation::{Federation, PREFIX, SYSTEM, dns_endpoint, domain, domain_for, gone, host_object, service},
+    federation::{Federation, PREFIX},
     generators::no_guard,
 };
 

@@ -1,5 +1,6 @@
 //! Replicas agree on holds, whatever each has seen.
 
+use builders::{cluster_at, domain, items, member, member_object};
 use mcdns_engine::SharedHolds;
 use mcdns_model::{ConditionStatus, Observation, Resource, ResourceKind, Scope};
 use rstest::rstest;
@@ -8,7 +9,7 @@ use super::{
     all_gone, federation, released_by_domain,
     rule::{records, step},
 };
-use crate::federation::{Federation, cluster_at, domain, items, member, member_object};
+use crate::federation::Federation;
 
 /// All objects of `federation(13)`.
 fn everything() -> Vec<Observation> {

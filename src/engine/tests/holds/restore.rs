@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use builders::{cluster_at, created, dns_endpoint, domain, ingress_record, items, member, member_object};
 use mcdns_engine::SharedHolds;
 use mcdns_model::{ClusterFact, ConditionStatus, Object, Observation, Resource, ResourceKind, Restored, Timestamp};
 use proptest::prelude::*;
 
 use super::all_gone;
-use crate::federation::{
-    Federation, cluster_at, created, dns_endpoint, domain, ingress_record, items, member, member_object,
-};
+use crate::federation::Federation;
 
 const CONTESTED: &str = "www.example.com";
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use builders::{SYSTEM, cluster_at, domain, gone, host_object, ingress_record, node};
 use mcdns_engine::DeletionGuard;
 use mcdns_model::{
     ConditionStatus, DomainFact, EndpointFamily, ForeignRrset, ObjectKey, Observation, Resource, ResourceKind,
@@ -11,7 +12,7 @@ use proptest::prelude::*;
 use rstest::rstest;
 
 use super::{all_gone, checksum, federation, key_of};
-use crate::federation::{Federation, SYSTEM, cluster_at, domain, gone, host_object, ingress_record, node};
+use crate::federation::Federation;
 
 pub(super) fn records(indexes: impl IntoIterator<Item = usize>) -> Vec<Observation> {
     let record = |index| ingress_record(&format!("web{index}"), &[&format!("web{index}.example.com")]);

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use builders::host_object;
 use mcdns_model::{
     IngressRecordFact, Observation, Resource, ResourceKind,
     check::{Finding, Reason, Severity},
@@ -9,7 +10,7 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{all_gone, federation, rule::step};
-use crate::federation::{Federation, host_object};
+use crate::federation::Federation;
 
 fn records(namespace: &str, numbers: Range<usize>) -> Vec<Observation> {
     let record = |number| {

@@ -2,6 +2,7 @@
 
 use std::{num::NonZeroU32, time::Duration};
 
+use builders::{cluster_at, domain, resolves, service_alone, slice};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{NamePolicy, NameState, RoutedPool, Scenario, Simulator};
 use mcdns_model::{
@@ -13,7 +14,7 @@ use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
 
 use super::{THREE, checked, federation, in_file, in_host, level, nginx, policy, record, tiers, weights};
-use crate::federation::{Federation, cluster_at, domain, resolves, service_alone, slice};
+use crate::federation::Federation;
 
 const CLUSTERS: [(&str, &str); 3] = [("a", "us/us1"), ("b", "us/us2"), ("c", "eu/eu1")];
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
+use builders::{base_objects, cluster_at, gone, service_alone, slice};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, FailbackRole, Options, Scenario, Setup, SimulatedOutcome, Simulator};
 use mcdns_model::{
@@ -21,7 +22,7 @@ use super::{
     properties::{Step, any_drain, any_observation, any_policy, fail},
     tiers, weights, with_policy,
 };
-use crate::federation::{Federation, base_objects, cluster_at, gone, service_alone, slice};
+use crate::federation::Federation;
 
 const DUAL: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2; c eu/eu1: 10.0.0.3, fd::3";
 

@@ -7,6 +7,7 @@ mod twins;
 
 use std::{sync::Arc, time::Duration};
 
+use builders::{base_objects, gone, service};
 use mcdns_engine::{Engine, Setup, TrafficOptions};
 use mcdns_model::{
     Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
@@ -14,7 +15,7 @@ use mcdns_model::{
 };
 
 use super::{THREE, federation, in_file, in_host, level, nginx, tiers, weights, with_policy};
-use crate::federation::{Federation, base_objects, gone, service};
+use crate::federation::Federation;
 
 /// A policy with a check, whose drains take as long as those of a record without one.
 fn checked() -> Policy {

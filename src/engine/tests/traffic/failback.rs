@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use builders::{SYSTEM, base_objects, gone, service_alone, slice};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, SiteContacts, WorkloadState};
 use mcdns_model::{
@@ -18,7 +19,7 @@ use super::{
     THREE, checked, client_rules::rules, federation, file_policy, host_policy, in_host, level, nginx, record, tiers,
     with_policy,
 };
-use crate::federation::{Federation, SYSTEM, base_objects, gone, service_alone, slice};
+use crate::federation::Federation;
 
 /// The name of a linked server.
 const OTHER: &str = "other";

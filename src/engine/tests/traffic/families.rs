@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
+use builders::base_objects;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{
     EmptyLevels, NameState, Options, ReadinessTimes, Scenario, SimulatedOutcome, Simulator, TrafficEventKind,
@@ -18,7 +19,7 @@ use super::{
     checked, client_rules::rules, federation, file_policy, host_policy, level, nginx, record, tiers, weights,
     with_policy,
 };
-use crate::federation::{Federation, base_objects};
+use crate::federation::Federation;
 
 const DUAL: &str = "a us/us1: 10.0.0.1, fd::1; b us/us2: 10.0.0.2, fd::2; c eu/eu1: 10.0.0.3, fd::3";
 const SPLIT: &str = "a us/us1: 10.0.0.1; b us/us2: fd::2";

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use builders::{base_objects, cluster_at, gone, placement, service_alone, service_record, slice};
 use mcdns_engine::{Engine, Setup, TrafficEventKind, TrafficOptions};
 use mcdns_model::{
     ConditionStatus, NamespacedName, Object, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind, Scope,
@@ -14,7 +15,7 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{THREE, checked, federation, file_policy, nginx, policy, record, tiers, with_policy};
-use crate::federation::{Federation, base_objects, cluster_at, gone, placement, service_alone, service_record, slice};
+use crate::federation::Federation;
 
 #[test]
 fn a_failing_address_leaves_all_levels_and_returns() {

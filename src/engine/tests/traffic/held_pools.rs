@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use builders::{
+    backends, base_objects, cluster_at, gone, ingress, ingress_record, items, member_object, service_record, slice,
+};
 use mcdns_engine::{Engine, Scenario, Setup, Simulator, WorkloadState};
 use mcdns_model::{
     ConditionStatus, EndpointsFact, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
@@ -11,10 +14,7 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{checked, federation, file_policy, policy, record, tiers};
-use crate::federation::{
-    Federation, backends, base_objects, cluster_at, gone, ingress, ingress_record, items, member_object,
-    service_record, slice,
-};
+use crate::federation::Federation;
 
 const TWO: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2";
 

@@ -1,5 +1,6 @@
 //! Held policies and drains, and objects that vanish with their CRD.
 
+use builders::{base_objects, gone, service_record};
 use mcdns_engine::{DeletionGuard, SharedHolds};
 use mcdns_model::{
     InventoryReport, Observation, Resource, ResourceKind, Scope, ServiceRecordFact,
@@ -8,7 +9,7 @@ use mcdns_model::{
 use serde_json::json;
 
 use super::{THREE, checked, federation, host_policy, in_host, nginx, policy, tiers};
-use crate::federation::{Federation, base_objects, gone, service_record};
+use crate::federation::Federation;
 
 fn records() -> Vec<Observation> {
     let names = (0..11).map(|index| format!("other-{index}")).chain(["nginx".to_owned()]);

@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU32;
 
+use builders::{backends, created, gone, ingress_record, items, member_object};
 use mcdns_engine::{ReadinessTimes, Scenario, Simulator};
 use mcdns_model::{
     EndpointsFact, NamespacedName, Observation, RecordId, RecordKind, Resource, ResourceKind, UNCOUNTED_BACKEND,
@@ -10,7 +11,7 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{file_policy, tiers};
-use crate::federation::{Federation, backends, created, gone, ingress_record, items, member_object};
+use crate::federation::Federation;
 
 const WWW: &str = "www.example.com";
 const API: &str = "api.example.com";

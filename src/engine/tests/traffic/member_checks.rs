@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use builders::SYSTEM;
 use mcdns_engine::{CheckState, Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, HostAddressesFact, NamespacedName, ObjectKey, Observation, Resource,
@@ -12,7 +13,7 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{checked, federation, file_policy, level};
-use crate::federation::{Federation, SYSTEM};
+use crate::federation::Federation;
 
 const TWO: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2";
 

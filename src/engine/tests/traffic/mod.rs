@@ -20,6 +20,7 @@ mod when_none;
 
 use std::{net::IpAddr, sync::Arc};
 
+use builders::{SYSTEM, base_objects, service_record};
 use mcdns_dns::{OwnerName, display_rdata};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind,
@@ -27,7 +28,7 @@ use mcdns_model::{
     traffic::{AddressVerdict, CheckPolicy, FailoverPolicy, Policy, ProbeResult, Protocol, SteeredName, Tier, Weights},
 };
 
-use super::federation::{Federation, PREFIX, SYSTEM, base_objects, service_record};
+use crate::federation::{Federation, PREFIX};
 
 /// Two clusters in one region and one in another.
 const THREE: &str = "a us/us1: 10.0.0.1; b us/us2: 10.0.0.2; c eu/eu1: 10.0.0.3";

@@ -1,5 +1,6 @@
 //! Which policy governs a record, and bad input.
 
+use builders::{created, gone, ingress_record};
 use mcdns_model::{
     LabelOperator, LabelRequirement, LabelSelector, NamespacedName, RecordId, RecordKind,
     traffic::{ExternalTarget, FailoverPolicy, Policy, Tier, Weights},
@@ -7,7 +8,6 @@ use mcdns_model::{
 use rstest::rstest;
 
 use super::{THREE, checked, federation, file_policy, host_policy, policy, record, tiers, weights};
-use crate::federation::{created, gone, ingress_record};
 
 #[test]
 fn the_oldest_policy_wins_until_it_is_deleted() {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use builders::{cluster_at, gone, service, service_alone, slice};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ConditionStatus, NamespacedName, RecordKind, Resource, ResourceKind,
@@ -13,7 +14,7 @@ use rstest::rstest;
 use super::{
     checked, federation, file_policy, host_policy, in_host, level, policy, record, tiers, weights, with_policy,
 };
-use crate::federation::{Federation, cluster_at, gone, service, service_alone, slice};
+use crate::federation::Federation;
 
 const TWO: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2";
 

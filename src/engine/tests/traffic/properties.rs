@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use builders::{base_objects, cluster_at, gone, placement, service_alone, slice};
 use mcdns_engine::{NameState, RecordUsage, Scenario, Simulator};
 use mcdns_model::{
     ConditionStatus, Observation, Resource, ResourceKind,
@@ -14,7 +15,7 @@ use mcdns_model::{
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
 use super::{THREE, checked, federation, file_policy, in_file, in_host, nginx, policy, record, tiers, weights};
-use crate::federation::{Federation, base_objects, cluster_at, gone, placement, service_alone, slice};
+use crate::federation::Federation;
 
 const CLUSTERS: [(&str, &str); 3] = [("a", "us/us1"), ("b", "us/us2"), ("c", "eu/eu1")];
 const LEVELS: [&str; 6] = ["", "us", "us1.us", "us2.us", "eu", "eu1.eu"];

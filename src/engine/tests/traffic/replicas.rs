@@ -1,9 +1,10 @@
 //! A server's own verdicts decide its answers, and the leader's the content of zones.
 
+use builders::{cluster_at, domain, resolves};
 use mcdns_model::{ConditionStatus, NamespacedName, Observation, Resource, ResourceKind, Timestamp, traffic::Policy};
 
 use super::{THREE, checked, federation, host_policy, in_host, nginx, record, tiers};
-use crate::federation::{Federation, cluster_at, domain, resolves};
+use crate::federation::Federation;
 
 fn published_by(leader: &Federation) -> Observation {
     let status = leader.engine.inspect().report_policy(&NamespacedName::new("test", "web")).expect("a policy").status;

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use builders::cluster;
 use mcdns_engine::{ReadinessTimes, Scenario, Simulation, Simulator};
 use mcdns_model::ClusterFact;
 use rstest::rstest;
 
 use super::{THREE, checked, federation, file_policy, level};
-use crate::federation::{Federation, cluster};
+use crate::federation::Federation;
 
 /// Three members, of which only `a` has a check.
 fn with_check(url: &str) -> Federation {

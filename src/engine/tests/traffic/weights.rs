@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use builders::{backends, cluster_at, ingress_record, member_object, slice};
 use mcdns_model::{
     ConditionStatus, EndpointsFact, HostAddressesFact, NamespacedName, ObjectKey, Observation, RecordId, RecordKind,
     Resource, ResourceKind, Scope,
@@ -9,7 +10,6 @@ use mcdns_model::{
 };
 
 use super::{THREE, checked, federation, file_policy, level, policy, record, weights, with_policy};
-use crate::federation::{backends, cluster_at, ingress_record, member_object, slice};
 
 fn vm(weight: Option<u32>) -> Vec<ExternalTarget> {
     let addresses = vec![[10, 0, 0, 9].into()];

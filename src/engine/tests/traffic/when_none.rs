@@ -1,10 +1,11 @@
 //! The default of `readiness.whenNone` for a ServiceDNSRecord.
 
+use builders::{base_objects, domain, slice};
 use mcdns_engine::{Engine, Setup};
 use mcdns_model::traffic::{Policy, ReadinessPolicy, WhenNone};
 
 use super::{PREFIX, file_policy, nginx, policy};
-use crate::federation::{Federation, base_objects, domain, slice};
+use crate::federation::Federation;
 
 /// The record test/nginx in example.com, without a ready endpoint in either cluster.
 fn idle(published_zone: &str) -> Federation {

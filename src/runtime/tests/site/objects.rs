@@ -2,8 +2,8 @@
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterFact, Condition, ConditionStatus, DomainFact, LoadBalancerItem, NamespacedName, ObjectKey, Observation,
-    RecordId, Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
+    ClusterFact, Condition, ConditionStatus, LoadBalancerItem, NamespacedName, ObjectKey, Observation, RecordId,
+    Resource, ResourceKind, Timestamp, WorkloadKind, WorkloadRef,
     discovery::{SYSTEM_NAMESPACE, ServiceFact, ServiceType, SliceFact},
 };
 
@@ -26,8 +26,7 @@ pub(crate) fn system(kind: ResourceKind, name: &str) -> ObjectKey {
 }
 
 pub(crate) fn domain() -> Observation {
-    let fact = DomainFact { domain: apex().to_string(), ..DomainFact::default() };
-    Observation::new(system(ResourceKind::Domain, "galactic"), Resource::Domain(fact.into()))
+    builders::domain("galactic", support::federation::APEX)
 }
 
 pub(crate) fn ready_cluster() -> ClusterFact {

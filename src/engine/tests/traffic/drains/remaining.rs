@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use builders::service;
 use mcdns_engine::{Scenario, Simulation, Simulator};
 use mcdns_model::traffic::DrainPhase;
 use rstest::rstest;
 
 use super::{checked, drain, federation, with_policy};
-use crate::federation::{Federation, service};
+use crate::federation::Federation;
 
 const COPIED: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.1";
 const COMPLETE: &str = "a receives no more traffic from the drained records";

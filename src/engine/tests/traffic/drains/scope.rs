@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use builders::{ingress_record, service_record, slice};
 use mcdns_model::{ServiceRecordFact, traffic::Drain};
 use proptest::{
     collection::vec,
@@ -10,7 +11,6 @@ use proptest::{
 };
 
 use super::{THREE, drain, federation, gone, host_drain, in_file};
-use crate::federation::{ingress_record, service_record, slice};
 
 fn listing(records: &[&str]) -> Drain {
     Drain { records: records.iter().map(|&one| one.into()).collect(), ..drain("a") }

@@ -1,10 +1,11 @@
 //! One cluster that is a member under two names.
 
+use builders::{cluster, cluster_at};
 use mcdns_model::{ClusterFact, ConditionStatus, Observation, Resource, traffic::DrainPhase};
 use rstest::rstest;
 
 use super::{drain, federation};
-use crate::federation::{Federation, cluster, cluster_at};
+use crate::federation::Federation;
 
 const JOINED_TWICE: &str = "a us/us1: 10.0.0.1; b us/us1: 10.0.0.1; c eu/eu1: 10.0.0.3";
 

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use builders::files::Files;
 use data_encoding::BASE64;
 use mcdns_model::{
     ClusterFact, Inventories, Object, ObjectKey, Observation, Resource, ResourceKind,
@@ -13,7 +14,6 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use support::api_server::{self, ApiServer};
 
-use super::fixture::Files;
 use crate::harness::{Federation, Observer, SYSTEM, service};
 
 const TOKEN: &str = "hunter2";

@@ -1,5 +1,6 @@
 //! Tests the discovery source `karmada`, which reads Karmada's Clusters, ResourceBindings and resource templates.
 
+use builders::files::{Files, slice};
 use mcdns_model::{
     ObjectKey, ResourceKind,
     discovery::{KarmadaMembers, SourceKind},
@@ -8,7 +9,6 @@ use mcdns_model::{
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource};
 
-use super::fixture::{Files, slice};
 use crate::harness::{Federation, Observer, SYSTEM};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";

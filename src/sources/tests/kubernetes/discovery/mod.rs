@@ -1,33 +1,5 @@
-//! Tests of the discovery sources, from Kubernetes objects to DNS answers.
+//! Tests of the discovery sources that watch API servers. The other tests of discovery are in `src/engine/tests/discovery`.
 
-mod admission;
-mod annotations;
-mod cluster_set;
-mod costs;
-mod directories;
-mod exports;
-mod fixture;
-mod flomesh;
-mod gateway;
-mod holds;
-mod hops;
-mod hostnames;
-mod ingresses;
 mod inventories;
 mod karmada;
-mod labels;
-mod mixed_addresses;
-mod nacos;
-mod node_ports;
-mod own_targets;
-mod pins;
-mod policies;
-mod proxies;
-mod record_sets;
-mod replaced_load_balancers;
-mod routers;
-mod service_names;
-mod sharing;
 mod suite;
-mod view_annotation;
-mod views;

@@ -5,13 +5,13 @@
 //! A `Layout` is one way to write the application's Kubernetes objects. Each is tested in a random `Environment`, which
 //! decides the failing cluster, the number of Pods and the unrelated Services.
 
+use builders::files::Files;
 use mcdns_model::discovery::SourceKind;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 use rstest::rstest;
 use serde_json::{Value, json};
 
 use super::{
-    super::fixture::Files,
     FIRST, SECOND,
     layouts::{self, Layout, binding},
 };

@@ -1,0 +1,29 @@
+//! Tests of the adapters and of shared host names, from Kubernetes manifests to DNS answers.
+
+mod admission;
+mod annotations;
+mod cluster_set;
+mod costs;
+mod directories;
+mod exports;
+mod flomesh;
+mod gateway;
+mod holds;
+mod hops;
+mod hostnames;
+mod ingresses;
+mod labels;
+mod mixed_addresses;
+mod nacos;
+mod node_ports;
+mod own_targets;
+mod pins;
+mod policies;
+mod proxies;
+mod record_sets;
+mod replaced_load_balancers;
+mod routers;
+mod service_names;
+mod sharing;
+mod view_annotation;
+mod views;
