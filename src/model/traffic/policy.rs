@@ -2,7 +2,7 @@
 //!
 //! To add a field:
 //!
-//! 1. Add it to `Policy`, to [`AddedField`](super::AddedField) with the next schema, and to `src/crds/internal.rs`.
+//! 1. Add it to `Policy`, to [`AddedField`](super::AddedField) with the next schema, and to `src/crds/policy.rs`.
 //! 2. Follow the compiler and `cargo test`, and run `cargo xtask generate`.
 //! 3. Apply it in `src/model/traffic`, or in `src/zone/zones/steering` if it varies by query.
 //! 4. Explain it in `src/engine/inspect/explain_traffic.rs` and `docs/reference/traffic-policy.md`.
