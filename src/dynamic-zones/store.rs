@@ -32,7 +32,7 @@ use mcdns_config::Settings;
 use mcdns_control::named::NamedObject;
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    check::{Finding, Reason},
+    check::{ErrorWithHelp, Finding, Reason},
     collections::CollectBTree as _,
     command, help,
 };
@@ -97,14 +97,14 @@ pub(crate) enum StoreError {
     #[error("{0}")]
     Damaged(String),
     /// The keys are missing, or are not those of the zone.
-    #[error("{0}")]
-    Lost(String),
+    #[error("{} ({})", .0.message, .0.help.as_str())]
+    Lost(ErrorWithHelp),
     /// The site never had keys, and must get them from another.
     #[error("it does not exist yet: {0}")]
     Awaited(String),
     /// Another site has replaced the keys, and the new one has not arrived.
-    #[error("{0}")]
-    Outdated(String),
+    #[error("{} ({})", .0.message, .0.help.as_str())]
+    Outdated(ErrorWithHelp),
     /// The records are missing, and their deletion is held. The field is the checksum to pass to `mcdns release`.
     #[error("it was deleted or emptied")]
     Held(String),
@@ -245,14 +245,18 @@ impl StoreError {
                 Reason::ZoneStoreRefused,
                 "let mcdns create that kind in the system namespace, and list, watch and update this one".into(),
             ),
-            Self::Damaged(_) | Self::Lost(_) => (
+            Self::Lost(lost) => (Reason::ZoneStoreDamaged, lost.help.clone()),
+            Self::Damaged(_) => (
                 Reason::ZoneStoreDamaged,
                 "correct it, or restore it from a backup; mcdns does not overwrite it".into(),
             ),
             Self::Unavailable(_) | Self::Conflict => {
                 (Reason::ZoneStoreUnavailable, "mcdns keeps trying; check the host, or else the volume".into())
             }
-            Self::Awaited(_) | Self::Outdated(_) => (
+            Self::Outdated(outdated) => {
+                (Reason::KeysAwaited, help!("check the sites with {}; {}", command!("mcdns sites"), &outdated.help))
+            }
+            Self::Awaited(_) => (
                 Reason::KeysAwaited,
                 help!("check with {} that all servers are linked, report, and sign the zone", command!("mcdns sites")),
             ),
@@ -588,7 +592,11 @@ impl Store {
         };
         let is_in_use = matches!(error, StoreError::Unmarked(_));
         let meanwhile = if is_in_use { "it is in use, but a new replica might not notice its loss" } else { meanwhile };
-        let mut finding = error.diagnose(&format!("{self}: {error}; {meanwhile}"));
+        let cause = match &error {
+            StoreError::Lost(cause) | StoreError::Outdated(cause) => cause.message.clone(),
+            _ => error.to_string(),
+        };
+        let mut finding = error.diagnose(&format!("{self}: {cause}; {meanwhile}"));
         // A hold has its own line in the output of `/readyz`.
         finding.is_stale = !matches!(error, StoreError::Held(_));
         SourceStatus::with_findings([finding])

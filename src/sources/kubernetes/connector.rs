@@ -180,7 +180,7 @@ impl Connector {
             return if self.digest == Some(access.digest) { Ok(()) } else { self.switch_to(access, None).await };
         }
         if settings.secret_ref.name.is_empty() {
-            let advice = settings.advice_for(&self.name);
+            let advice = settings.advice();
             return Err(ConnectError::Misconfigured(format!("spec.secretRef.name is missing; {}", advice.as_str())));
         }
         let name = &format!("{}/{}", self.namespace(settings), settings.secret_ref.name);
@@ -228,7 +228,7 @@ impl Connector {
         let text = text.map_err(|failure| match failure {
             ApiError::NotFound => ConnectError::Misconfigured(format!(
                 "Secret {namespace}/{name} does not exist; create it, or {}",
-                settings.advice_for(&self.name).as_str()
+                settings.advice().as_str()
             )),
             ApiError::Forbidden(_) => {
                 let help = "let the service account of mcdns get Secrets in that namespace";

@@ -7,7 +7,6 @@ use std::time::Duration;
 use mcdns_model::{
     Inventory,
     check::{causes, said},
-    command,
 };
 
 /// The API server that a request went to. The advice in an error message depends on it.
@@ -80,25 +79,22 @@ impl ApiError {
 
     /// Like [`ApiError::message_for`], for the host.
     pub(crate) fn message(&self) -> String {
-        self.message_for(Server::Host, "")
+        self.message_for(Server::Host)
     }
 
     /// Like [`ApiError::message_for`], with other advice for a client that has a token file.
-    pub(super) fn message_with(&self, server: Server, member: &str, token_file_help: Option<&str>) -> String {
+    pub(super) fn message_with(&self, server: Server, token_file_help: Option<&str>) -> String {
         match (self, token_file_help) {
             (Self::Unauthorized(detail), Some(help)) => format!("the token is not accepted ({detail}); {help}"),
             (Self::Forbidden(detail), Some(_)) if server == Server::Member(None) => {
-                format!(
-                    "not allowed ({detail}); run {} with this user",
-                    command!("mcdns join {} --token-user USER", member)
-                )
+                format!("not allowed ({detail}); join the cluster again, with this user as --token-user")
             }
-            _ => self.message_for(server, member),
+            _ => self.message_for(server),
         }
     }
 
-    /// Returns the human-readable message, with advice where possible. `member` is the name of the server's cluster.
-    pub(super) fn message_for(&self, server: Server, member: &str) -> String {
+    /// Returns the human-readable message, with advice where possible.
+    pub(super) fn message_for(&self, server: Server) -> String {
         match self {
             Self::Unauthorized(detail) => {
                 let advice = match server {
@@ -106,10 +102,9 @@ impl ApiError {
                     Server::Karmada => "renew the credentials in sources.karmada.kubeconfig",
                     Server::Member(Some(Inventory::ArgoCd)) => "check the cluster's Secret in Argo CD",
                     Server::Member(Some(Inventory::Karmada)) => "check the Cluster and its Secret in Karmada",
-                    Server::Member(_) => &format!(
-                        "run {} again to renew it, and not through a gateway such as Rancher or Teleport",
-                        command!("mcdns join {}", member)
-                    ),
+                    Server::Member(_) => {
+                        "join the cluster again to renew it, and not through a gateway such as Rancher or Teleport"
+                    }
                     Server::Context => {
                         "run `kubectl version` with this context to renew an OIDC token, or log in again"
                     }
@@ -118,9 +113,8 @@ impl ApiError {
                 format!("the token is not accepted ({detail}); {advice}")
             }
             Self::Forbidden(detail) if server == Server::Member(None) => format!(
-                "not allowed ({detail}); run {} again to grant get, list and watch on it, or upgrade the chart if \
-                 this is its hostMember",
-                command!("mcdns join {}", member)
+                "not allowed ({detail}); join the cluster again to grant get, list and watch on it, or upgrade the \
+                 chart if this is its hostMember"
             ),
             Self::Forbidden(detail)
                 if server == Server::Member(Some(Inventory::Karmada)) && is_proxy_refusal(detail) =>
@@ -269,10 +263,10 @@ mod tests {
     fn only_a_joined_member_is_advised_to_join_again() {
         for code in [401, 403] {
             let failure = ApiError::from_status(code, r#"cannot list resource "services" in API group """#, 0);
-            let joined = failure.message_for(Server::Member(None), "ohio");
-            assert!(joined.contains("`mcdns join ohio`") && !joined.contains("apiGroups"), "{joined}");
+            let joined = failure.message_for(Server::Member(None));
+            assert!(joined.contains("join the cluster again") && !joined.contains("apiGroups"), "{joined}");
             for server in [Server::Host, Server::Karmada, Server::Member(Some(Inventory::ArgoCd))] {
-                assert!(!failure.message_for(server, "ohio").contains("join"), "{code} {server:?}");
+                assert!(!failure.message_for(server).contains("join"), "{code} {server:?}");
             }
         }
     }
@@ -283,8 +277,7 @@ mod tests {
             r#"User "karmada-impersonator" cannot impersonate resource "groups" in API group """#,
             r#"User "mcdns" cannot get resource "clusters/proxy" in API group "cluster.karmada.io""#,
         ] {
-            let message =
-                ApiError::from_status(403, detail, 0).message_for(Server::Member(Some(Inventory::Karmada)), "ohio");
+            let message = ApiError::from_status(403, detail, 0).message_for(Server::Member(Some(Inventory::Karmada)));
             assert!(message.contains("rights for the cluster proxy") && !message.contains("watch"), "{message}");
         }
     }

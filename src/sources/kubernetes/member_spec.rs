@@ -141,12 +141,6 @@ impl ConnectionSettings {
         text.into()
     }
 
-    /// Like [`ConnectionSettings::advice`], with the command for a member that `mcdns join` can repair.
-    pub(super) fn advice_for(&self, member: &str) -> Help {
-        let is_joined = self.is_kubefed() && !self.is_site;
-        if is_joined { help!("run {} again", command!("mcdns join {}", member)) } else { self.advice() }
-    }
-
     /// Whether a running member can switch from these settings to `other` without restarting its watches.
     pub(super) fn is_compatible_with(&self, other: &Self) -> bool {
         let watches =

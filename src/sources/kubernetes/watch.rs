@@ -540,7 +540,7 @@ impl<S: Sink> Reader<'_, S> {
         } else if *failure != ApiError::NotFound || position.was_listed {
             // A 404 for an API version that was never listed is not recorded as a failure, because an older version is
             // tried next.
-            let message = failure.message_with(stats.server, self.cluster, token_file_help);
+            let message = failure.message_with(stats.server, token_file_help);
             position.log(failure, &message, self.cluster, &resource.name);
             stats.failed(failure, message, now());
         }

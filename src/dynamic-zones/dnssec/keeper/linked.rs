@@ -5,7 +5,7 @@
 //! only removed from the stored keys would come back from another server. A key is therefore listed as retired in the
 //! marker before it is removed.
 
-use mcdns_model::{command, site::records::KeyState};
+use mcdns_model::{check::with_help, command, help, site::records::KeyState};
 
 use super::{Current, Keeper, Key, KeyId, Keys, Marker, MarkerText, parse_marker};
 use crate::{
@@ -67,10 +67,12 @@ impl<S: Storage> Keeper<S> {
         united.as_ref().or(found.as_ref()).map_or(Ok(()), |keys| self.require_current(keys))?;
         let Some(keys) = united else {
             return Err(match found {
-                Some(found) if found.ids() == marker.current.listed() => StoreError::Lost(format!(
-                    "another site has retired its keys, and no others are left (choose the keys of one site by \
-                     running {} there)",
-                    command!("mcdns dnssec adopt {}", self.apex)
+                Some(found) if found.ids() == marker.current.listed() => StoreError::Lost(with_help(
+                    "another site has retired its keys, and no others are left",
+                    help!(
+                        "choose the keys of one site by running {} there",
+                        command!("mcdns dnssec adopt {}", self.apex)
+                    ),
                 )),
                 Some(found) => self.conflict(&found.ids(), "the zone has", marker.current.listed()),
                 None => self.lost(),
@@ -102,11 +104,13 @@ impl<S: Storage> Keeper<S> {
         for (site, history) in &peers.view.histories {
             let is_replaced = |key: &Key| marker.retired.contains(&key.id) || history.retiring.contains(&key.id);
             if !marker.retired.contains(&history.wanted) && keys.all().all(is_replaced) {
-                return Err(StoreError::Outdated(format!(
-                    "site {site} has replaced its keys with key {}, which has not arrived (if that key is lost, keep \
-                     the stored ones with {})",
-                    history.wanted.tag,
-                    command!("mcdns dnssec adopt {}", self.apex)
+                let tag = history.wanted.tag;
+                return Err(StoreError::Outdated(with_help(
+                    format!("site {site} has replaced its keys with key {tag}, which has not arrived"),
+                    help!(
+                        "if that key is lost, keep the stored ones with {}",
+                        command!("mcdns dnssec adopt {}", self.apex)
+                    ),
                 )));
             }
         }

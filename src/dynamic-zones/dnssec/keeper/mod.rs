@@ -23,7 +23,7 @@ use std::sync::Mutex;
 
 use mcdns_config::KeyType;
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_model::{command, help, site::records::KeyHistory};
+use mcdns_model::{check::with_help, command, help, site::records::KeyHistory};
 
 use super::{
     RolloverError,
@@ -332,22 +332,22 @@ impl<S: Storage> Keeper<S> {
     }
 
     fn lost(&self) -> StoreError {
-        StoreError::Lost(format!(
-            "it is missing, although the zone had keys (restore it from a backup or from the state directory of \
-             another server, or start over with {})",
+        let help = help!(
+            "restore it from a backup or from the state directory of another server, or start over with {}",
             command!("mcdns dnssec new-key {}", self.apex)
-        ))
+        );
+        StoreError::Lost(with_help("it is missing, although the zone had keys", help))
     }
 
     fn conflict(&self, stored: &[KeyId], who: &str, expected: &[KeyId]) -> StoreError {
         let tags = |keys: &[KeyId]| keys.iter().map(|key| key.tag.to_string()).collect::<Vec<_>>().join(" and ");
-        StoreError::Lost(format!(
-            "it has key {}, but {who} key {}, and no rollover leads there (restore the right keys, or accept the \
-             stored ones with {})",
-            tags(stored),
-            tags(expected),
+        let message =
+            format!("it has key {}, but {who} key {}, and no rollover leads there", tags(stored), tags(expected));
+        let help = help!(
+            "restore the right keys, or accept the stored ones with {}",
             command!("mcdns dnssec adopt {}", self.apex)
-        ))
+        );
+        StoreError::Lost(with_help(message, help))
     }
 
     /// Reads the marker. A refusal is returned as the inner error: the RBAC roles of older releases do not allow this

@@ -30,7 +30,7 @@ fn roll(keeper: &Keeper<Machine>) -> Vec<KeyId> {
 #[track_caller]
 fn assert_refuses(keeper: &Keeper<Machine>, command: &str) {
     let before = (keeper.in_use(), keeper.store.read_copy(), keeper.store.host.borrow().secret.clone());
-    assert!(matches!(refresh(keeper), Err(StoreError::Lost(why)) if why.contains(command)));
+    assert!(matches!(refresh(keeper), Err(StoreError::Lost(why)) if why.help.contains(command)));
     assert_eq!((keeper.in_use(), keeper.store.read_copy(), keeper.store.host.borrow().secret.clone()), before);
 }
 

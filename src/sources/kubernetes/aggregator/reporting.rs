@@ -149,16 +149,20 @@ fn member_report(
     report.misconfigured = member.client_error().cloned();
     report.health = Some(health_report(member, health));
 
-    let about = |reason: Reason, why: &Unreadable| Finding::new(reason, &*why.message).with_subject(entry);
     let problems = unreadable(member, &report.kinds);
     let is_kubefed = member.settings().is_kubefed();
     let is_joined = is_kubefed && member.settings().route == Route::Direct;
+    let about = |reason: Reason, message: &str| {
+        let finding = Finding::new(reason, message).with_subject(entry);
+        let restored = match reason {
+            Reason::ResourceForbidden if is_joined => "rights",
+            Reason::MemberMisconfigured if is_joined => "Secret and settings",
+            _ => return finding,
+        };
+        finding.help(help!("run {} again to restore its {restored}", command!("mcdns join {}", name)))
+    };
     for (kind, (reason, why)) in &problems {
-        let mut finding = about(*reason, why).with_watched(kind.as_str());
-        if is_joined && *reason == Reason::ResourceForbidden {
-            finding = finding.help(help!("run {} again to restore its rights", command!("mcdns join {}", name)));
-        }
-        findings.push(finding);
+        findings.push(about(*reason, &why.message).with_watched(kind.as_str()));
     }
     let is_ready = matches!(member.monitor.outcome(), Some(ProbeOutcome::Ready));
     let fix = if is_kubefed {
@@ -171,8 +175,8 @@ fn member_report(
     // failing probe then needs a finding of its own.
     let probe_failure = if health.is_own() && is_kubefed { None } else { probe_failure(member) };
     match member.client_error() {
-        Some(why) => findings.push(Finding::new(Reason::MemberMisconfigured, why).with_subject(entry)),
-        None => findings.extend(probe_failure.as_ref().map(|why| about(Reason::MemberProbeFailing, why))),
+        Some(why) => findings.push(about(Reason::MemberMisconfigured, why)),
+        None => findings.extend(probe_failure.as_ref().map(|why| about(Reason::MemberProbeFailing, &why.message))),
     }
     // The errors of single kinds count only while the member is ready, and once every kind has been tried.
     let unreadable = if is_ready && member.cluster.is_tried() {
