@@ -343,7 +343,7 @@ impl Inspector<'_> {
         let clusters: Vec<ClusterExplanation> = report.by_cluster().filter_map(explain).collect();
         let state = self.layer.records().get(&key);
         let holds = match state.and_then(|state| state.wanted(name)) {
-            _ if report.is_steered_at(name, &coverage) && !self.layer.is_reserved(name) => {
+            _ if role != NameRole::Prefix && report.is_steered_at(name, &coverage) && !self.layer.is_reserved(name) => {
                 match at_name.pools.iter().filter(|answer| answer.outcome.is_used()).count() {
                     0 if !matches!(coverage, Coverage::Level { .. }) => {
                         "nothing: no pool answers this client".to_owned()
