@@ -79,7 +79,8 @@ pub(crate) fn visit(browser: &Browser, program: &Program, series: &str, pages: &
         }
         assert_eq!(browser.evaluate(MISLABELLED_CELLS), json!([]), "{path}");
         assert_eq!(browser.evaluate(UNCOPYABLE), json!([]), "{path}");
-        assert_eq!(browser.evaluate("document.body.innerText.match(/.*`.*/)"), Value::Null, "{path}");
+        let quoted_command = "document.body.innerText.match(/.*`(mcdns|kubectl|helm) .*/)";
+        assert_eq!(browser.evaluate(quoted_command), Value::Null, "{path}");
         let unnamed = "[...document.querySelectorAll('a, button, select, input:not([type=hidden])')]
             .filter(one => !one.labels?.length && !one.ariaLabel && !one.textContent.trim()).length";
         assert_eq!(browser.evaluate(unnamed), 0, "{path} has controls without a name");

@@ -120,7 +120,7 @@ fn a_typo_is_reported_at_its_field_and_the_form_stays() {
     ] {
         open(&browser, &program, path);
         browser.type_into(&format!("main [name={field}]"), &format!("{typo}{ENTER}"));
-        browser.until_text(&format!("[name={field}][aria-invalid] + [role=alert]"), &message.replace('`', ""));
+        browser.until_text(&format!("[name={field}][aria-invalid] + [role=alert]"), message);
         assert_eq!([value(&browser, field), value(&browser, other_field)], [typo, other_value], "{path}");
         browser.screenshot(&format!("typo-{field}"));
     }
