@@ -150,7 +150,7 @@ async fn scenario(test: impl AsyncFnOnce(Hosts)) {
 async fn a_replica_follows_a_site_through_any_server_and_a_hanging_one_stops_no_other() {
     scenario(async |hosts| {
         let ohio = hosts.start("ohio", false).await;
-        hosts.0["ohio"].fail("/sitereports?fieldManager", Fault::Hang);
+        hosts.0["ohio"].fail("/sitereports?&fieldManager", Fault::Hang);
         let _tokyo = hosts.start("tokyo", true).await;
         hosts.copy_at("paris", 0).await;
         until(async || ohio.runtime.view(report_of_tokyo).await?).await;

@@ -91,6 +91,10 @@ fn every_command_that_a_message_mentions_parses() {
         if matches!(words.as_str(), "mcdns {}" | "mcdns {name}") {
             continue;
         }
+        // Prometheus fills in the labels of an alert.
+        let words: Vec<_> =
+            words.split(' ').map(|word| if word.starts_with("{{$labels.") { "web" } else { word }).collect();
+        let words = words.join(" ");
         assert!(!words.contains('{'), "{path}: {words}: use `command!`, which quotes its values");
         assert_parses(&mut parser, &path, &Command::new(words.leak(), &[]));
     }

@@ -323,7 +323,7 @@ async fn a_held_dnsendpoint_is_deleted_on_release_and_kept_if_the_hold_is_unknow
     next.wanted.is_starting(false);
     let event = next.until_event("OrphanKept").await;
     let note = event["note"].as_str().expect("a note");
-    assert!(note.ends_with("kubectl delete dnsendpoints.multiclusterdns.kubefed.io service-web --namespace shop"));
+    assert!(note.ends_with("kubectl delete dnsendpoints.multiclusterdns.kubefed.io service-web --namespace shop`"));
     next.idle(Duration::from_hours(1)).await;
     assert!(is_kept(&next.server), "the hold was not released");
 

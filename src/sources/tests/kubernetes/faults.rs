@@ -416,7 +416,7 @@ async fn a_missing_secret_is_reported_with_advice() {
     assert!(first.progress.unread.is_empty(), "a member without a client is not awaited");
     let verdict = observer.verdicts[&ClusterName::from("us")].clone();
     assert_eq!(verdict.ready.reason, "Misconfigured");
-    assert!(verdict.ready.message.contains("mcdns join"), "{}", verdict.ready.message);
+    assert!(verdict.ready.message.contains("join the cluster again"), "{}", verdict.ready.message);
     federation.secret("us", "first");
     observer
         .until("it is ready", |observer| observer.verdicts[&ClusterName::from("us")].ready.reason == "ClusterReady")
