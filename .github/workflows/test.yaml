@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The tests install Debian packages.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Some tests create network namespaces and set sysctls in them. Chromium needs the shared memory.
       options: --init --privileged --shm-size=1g
     timeout-minutes: 120

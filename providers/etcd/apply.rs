@@ -295,7 +295,7 @@ fn plan_write(
         }
         Some(_) => return None,
     };
-    let wanted = after.map(|after| codec.pairs(apex, after, names.placement(owner))).unwrap_or_default();
+    let wanted = after.map_or_default(|after| codec.pairs(apex, after, names.placement(owner)));
     let revision = before.filter(|_| is_owned).and_then(|before| before.revision);
     let revision = revision.and_then(|revision| i64::try_from(revision).ok()).unwrap_or(0);
     let newest = before.and_then(|before| before.revision).and_then(|revision| i64::try_from(revision).ok());

@@ -78,7 +78,7 @@ impl NameIndex {
         current_name: Option<&CurrentName>,
         placement: Placement,
     ) -> bool {
-        let all = current_name.map(|current_name| current_name.all_sets().collect::<Vec<_>>()).unwrap_or_default();
+        let all = current_name.map_or_default(|current_name| current_name.all_sets().collect::<Vec<_>>());
         let foreign: Vec<(RecordSet, Ownership)> = all
             .iter()
             .filter(|(_, ownership)| **ownership != Ownership::Ours)

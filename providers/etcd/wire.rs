@@ -279,7 +279,7 @@ impl Codec {
 
     fn name_server_pairs(&self, set: &RecordSet, data: &[u8], base: &Service) -> Vec<Pair> {
         let Some(name) = rdata_target(RecordType::NS, data) else { return Vec::new() };
-        let label = name.labels().next().map(String::from_utf8_lossy).unwrap_or_default().into_owned();
+        let label = name.labels().next().map_or_default(String::from_utf8_lossy).into_owned();
         let addresses = set.properties.get(&format!("{ADDRESS}{label}")).map_or("", |list| list);
         let pair = |host: &str| {
             let service = Service { host: host.to_owned(), targetstrip: 1, ..base.clone() };
@@ -386,7 +386,7 @@ fn name_server(name: &OwnerName, service: &Service) -> Option<Record> {
     for _ in 0..service.targetstrip.clamp(0, 127) {
         target = target.parent().filter(|parent| !parent.is_root()).unwrap_or(target);
     }
-    let label = target.labels().next().map(String::from_utf8_lossy).unwrap_or_default().into_owned();
+    let label = target.labels().next().map_or_default(String::from_utf8_lossy).into_owned();
     let property = Some((format!("{ADDRESS}{label}"), address.to_string()));
     Some(Record { record_type: RecordType::NS, ttl: service.ttl, data: target.as_wire().into(), property })
 }
@@ -493,7 +493,7 @@ fn address(data: &[u8]) -> Option<IpAddr> {
 }
 
 fn target(record_type: RecordType, data: &[u8]) -> String {
-    rdata_target(record_type, data).map(|name| name.to_string()).unwrap_or_default()
+    rdata_target(record_type, data).map_or_default(|name| name.to_string())
 }
 
 fn number(data: &[u8], at: usize) -> u16 {

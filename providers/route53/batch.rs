@@ -266,7 +266,7 @@ impl<'a> Preconditions<'a> {
 
     /// Returns the sets of a group that are preconditions, or that the other side of the change lacks.
     fn sets_to_send(&self, group: &'a Group, other_side: &[Group]) -> Vec<NamedSet<'a>> {
-        let other_sets = group_at(other_side, group.owner()).map(Group::sets).unwrap_or_default();
+        let other_sets = group_at(other_side, group.owner()).map_or_default(Group::sets);
         named_sets(group)
             .filter(|&(owner, set)| !other_sets.contains(set) || self.sets.contains(&(owner, set)))
             .collect()

@@ -363,7 +363,7 @@ impl Publisher for Route53 {
         let (read, wanted) =
             (self.cache().get(apex).and_then(|cache| Some(cache.zone.as_ref()?.private)), self.settings.zone_type);
         let (record_sets, negative_ttl) =
-            self.cache().get(apex).map(|cache| (cache.record_sets, cache.negative_ttl)).unwrap_or_default();
+            self.cache().get(apex).map_or_default(|cache| (cache.record_sets, cache.negative_ttl));
         ZoneLimits {
             min_ttl: 0,
             max_addresses: Some(translate::MAX_RECORDS),
@@ -376,7 +376,7 @@ impl Publisher for Route53 {
     }
 
     fn hiding_zones(&self, apex: &OwnerName) -> Vec<OwnerName> {
-        self.cache().get(apex).map(|cache| cache.hiding.clone()).unwrap_or_default()
+        self.cache().get(apex).map_or_default(|cache| cache.hiding.clone())
     }
 
     fn budget(&self) -> Option<&Budget> {
@@ -564,7 +564,7 @@ impl Route53 {
     /// Tests the write permission by deleting and recreating an owned set. Route 53 checks the permission first, and
     /// changes nothing if the set has been modified.
     async fn may_write(&self, zone: &HostedZone, apex: &OwnerName) -> bool {
-        let samples = self.cache().get(apex).map(|cache| cache.samples.clone()).unwrap_or_default();
+        let samples = self.cache().get(apex).map_or_default(|cache| cache.samples.clone());
         for sample in samples {
             let changes = batch::replacement(&sample);
             if matches!(

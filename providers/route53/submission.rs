@@ -53,7 +53,7 @@ impl<'a> Submission<'a> {
                 }
             }
         }
-        let suspects = publisher.cache().get(&batch.apex).map(|cache| cache.forbidden.clone()).unwrap_or_default();
+        let suspects = publisher.cache().get(&batch.apex).map_or_default(|cache| cache.forbidden.clone());
         let denials = DenialSearch::new(suspects);
         let pending = denials.requests(parts, limits);
         Self { publisher, batch, zone, waiting_for_checks, pending, denials, zone_full_errors: 0, report }

@@ -186,7 +186,7 @@ fn proxy_for(peer: &Uri, variable: impl Fn(&str) -> Option<String>) -> Result<Op
     let Some(proxy) = proxy::select("http", host, peer.port_u16(), variable).filter(|_| !is_local) else {
         return Ok(None);
     };
-    match Matcher::builder().http(&proxy.url).build().intercept(peer) {
+    match Matcher::builder().http(&proxy.url).build_lossy().intercept(peer) {
         Some(intercept) if intercept.uri().scheme_str() == Some("http") => Ok(Some(intercept)),
         _ => Err(format!("{} is not an http:// URL; correct it, or add {host} to NO_PROXY", proxy.variable)),
     }

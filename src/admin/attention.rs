@@ -133,7 +133,7 @@ pub(crate) fn of_operations(
         Attention::new(Severity::Info, &Topic::Members, message, link(path, &[(key, pool)]))
     };
     let cordons = clusters.iter().filter(|cluster| cluster.cordoned || cluster.cordon_overridden).map(|cluster| {
-        let reason = cluster.cordon_reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        let reason = cluster.cordon_reason.as_ref().map_or_default(|reason| format!(": {reason}"));
         let mut findings = problems.iter().filter(|one| one.code == FindingCode::ClusterCordoned);
         let finding = findings.find(|one| one.key().is_some_and(|key| *key.name == *cluster.name));
         let help = finding.and_then(|one| one.help.clone());

@@ -159,7 +159,7 @@ impl DrainSummary {
             phase: status.map_or(NOT_STARTED, |status| status.phase.as_str()).to_owned(),
             percent: status.map_or(0, |status| status.percent),
             message,
-            blocked: status.map(|status| status.blocked.clone()).unwrap_or_default(),
+            blocked: status.map_or_default(|status| status.blocked.clone()),
         }
     }
 
@@ -174,7 +174,7 @@ impl DrainSummary {
         };
         let report = if source == DrainSource::Host { written } else { engine.inspect().report_drain(name, now)? };
         let condition = report.conditions.iter().find(|condition| !condition.status).or(report.conditions.last());
-        let message = condition.map(|condition| condition.message.clone()).unwrap_or_default();
+        let message = condition.map_or_default(|condition| condition.message.clone());
         Some(Self::new(name, &report.spec, source, report.status.as_ref(), message))
     }
 

@@ -114,7 +114,7 @@ impl SharedIndex {
         let mut changed = self.changed.lock().unwrap_or_else(PoisonError::into_inner);
         changed.keeps_findings &= !commit.review && commit.new_findings.is_empty();
         for update in &commit.updates {
-            changed.add_records(Some(&update.records).filter(|_| !update.all_records));
+            changed.add_records((!update.all_records).then_some(&update.records));
             let parts = update.views.iter().chain([update]);
             changed.keeps_other_names = changed.keeps_other_names
                 && state.engine().served().zip(parts).all(|(engine, update)| {

@@ -252,8 +252,8 @@ pub(crate) async fn search(admin: &Admin, query: &NamesQuery) -> Result<Found> {
             policy: record.and_then(|record| record.summary.policy.as_ref()).map(ToString::to_string),
             pools: pools.unwrap_or_default(),
             pools_by_set: if has_sets { global_pools(by_set) } else { Vec::new() },
-            unserved_locations: record.map(|record| record.summary.usage.unserved_locations()).unwrap_or_default(),
-            unconfirmed_at: record.map(|_| publishers::differing(admin, &reports, name, view)).unwrap_or_default(),
+            unserved_locations: record.map_or_default(|record| record.summary.usage.unserved_locations()),
+            unconfirmed_at: record.map_or_default(|_| publishers::differing(admin, &reports, name, view)),
             view: view.map(str::to_owned),
         }
     });
@@ -325,7 +325,7 @@ pub(crate) async fn detail(
         traffic: None,
         routing: None,
         history: Vec::new(),
-        publishers: apex.as_ref().map(|apex| publishers::of_name(admin, apex, &name)).unwrap_or_default(),
+        publishers: apex.as_ref().map_or_default(|apex| publishers::of_name(admin, apex, &name)),
         view,
         views: all
             .iter()

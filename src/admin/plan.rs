@@ -103,7 +103,7 @@ pub async fn respond(runtime: &RuntimeHandle, publishing: &Publishing, query: &P
         let (text, findings) = match publishing.apply(to, checksum, query.force).await {
             Reviewed::Applied(step) => {
                 let whole = step.error.is_none() && step.again.is_empty();
-                let error = step.error.map(|error| format!("; then: {error}")).unwrap_or_default();
+                let error = step.error.map_or_default(|error| format!("; then: {error}"));
                 (format!("{} applied{error}\n", plural(step.done, "change")), !whole)
             }
             Reviewed::Outdated => {

@@ -57,7 +57,7 @@ pub struct Publication {
 }
 
 pub(crate) fn reports(admin: &Admin) -> Vec<ZoneReport> {
-    admin.runtime.publishing().map(Publishing::reports).unwrap_or_default()
+    admin.runtime.publishing().map_or_default(Publishing::reports)
 }
 
 pub(crate) fn list(admin: &Admin) -> Vec<PublisherSummary> {

@@ -147,7 +147,7 @@ impl<'a> Layers<'a> {
         flag: Option<Setting<F::Value>>,
     ) -> Setting<Option<F::Value>> {
         let found = flag.or(self.variable_or_file(field)).map(|setting| setting.map(Some));
-        self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
+        self.finish(field, found, None, |value| value.as_ref().map_or_default(F::show))
     }
 
     /// Resolves a scalar whose default is in the variable `name`, if that is set.
@@ -157,7 +157,7 @@ impl<'a> Layers<'a> {
         name: &str,
     ) -> Setting<Option<F::Value>> {
         let found = self.find_or_variable(field, name).map(|setting| setting.map(Some));
-        self.finish(field, found, None, |value| value.as_ref().map(F::show).unwrap_or_default())
+        self.finish(field, found, None, |value| value.as_ref().map_or_default(F::show))
     }
 
     /// Reads a scalar from its own variable or the file. If neither sets it, reads the variable `name`.

@@ -305,7 +305,7 @@ impl Settings {
 
     fn read_from(source: Source) -> Result<Self, SettingsError> {
         let to_error = |finding| SettingsError::new(vec![finding]);
-        let name: Arc<str> = source.file.as_ref().map(|path| path.to_string_lossy()).unwrap_or_default().into();
+        let name: Arc<str> = source.file.as_ref().map_or_default(|path| path.to_string_lossy()).into();
         let root = match &source.file {
             Some(path) => {
                 let text = fs::File::open(path).and_then(|file| bounded::text(file, FILE_LIMIT.into()));

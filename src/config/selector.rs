@@ -48,7 +48,7 @@ fn read_requirement(layers: &mut Layers<'_>, entry: &Field<schema::Expression>) 
         return None;
     }
     let (key, operator) = (layers.parse(&entry.key)?, layers.parse(&entry.operator)?);
-    let items = layers.node(&entry.values).map(Node::items).unwrap_or_default();
+    let items = layers.node(&entry.values).map_or_default(Node::items);
     let values: Vec<_> = items.iter().filter_map(Node::text).map(str::to_owned).collect();
     match (matches!(operator, LabelOperator::In | LabelOperator::NotIn), values.is_empty()) {
         (true, true) => layers.refuse(entry, "has no values", "In and NotIn need at least one"),

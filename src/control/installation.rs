@@ -113,7 +113,7 @@ fn compare(pods: &[Pod], workloads: &[(Resource, Workload)], reasons: &BTreeMap<
     }
     let help = match workloads.first() {
         Some((resource, workload)) => describe_help(*resource, workload),
-        None => pods.first().map(|pod| describe_help(PODS, pod)).unwrap_or_default(),
+        None => pods.first().map_or_default(|pod| describe_help(PODS, pod)),
     };
     if ready == 0 {
         check.add(Verdict::Error, "no Pod is ready", help);

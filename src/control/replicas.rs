@@ -203,7 +203,7 @@ fn admin_port(pod: &Pod) -> Option<u16> {
 
 /// Returns the items of a list that was read with [`get`], without those that are malformed.
 pub(crate) fn items<T: DeserializeOwned>(list: &Value) -> Vec<T> {
-    let items = List::<Value>::deserialize(list).map(|list| list.items).unwrap_or_default();
+    let items = List::<Value>::deserialize(list).map_or_default(|list| list.items);
     items.iter().filter_map(|item| T::deserialize(item).ok()).collect()
 }
 

@@ -94,7 +94,7 @@ impl Resource {
     /// Returns the path of its objects in a namespace, or of all its objects.
     pub fn path(&self, namespace: Option<&str>) -> String {
         let root = if self.group.is_empty() { "api" } else { "apis" };
-        let scope = namespace.map(|namespace| format!("namespaces/{namespace}/")).unwrap_or_default();
+        let scope = namespace.map_or_default(|namespace| format!("namespaces/{namespace}/"));
         format!("/{root}/{}/{scope}{}", self.api_version, self.plural)
     }
 }

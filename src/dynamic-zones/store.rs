@@ -362,7 +362,7 @@ impl Store {
     }
 
     pub(crate) fn site_view(&self) -> SiteView {
-        self.sites.as_ref().map(|sites| sites.borrow().clone()).unwrap_or_default()
+        self.sites.as_ref().map_or_default(|sites| sites.borrow().clone())
     }
 
     fn state(&self) -> Option<Arc<StateDirectory>> {
@@ -370,7 +370,7 @@ impl Store {
     }
 
     fn path(&self, kind: &str) -> String {
-        self.state().map(|state| state.document_path(kind, &self.apex).display().to_string()).unwrap_or_default()
+        self.state().map_or_default(|state| state.document_path(kind, &self.apex).display().to_string())
     }
 
     /// The file with the copy.

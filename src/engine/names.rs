@@ -44,7 +44,7 @@ impl LevelNames<'_> {
         let room = 255 - self.prefix.len() - self.apex.as_wire().len();
         let text = |levels: &str| {
             let prefix: Vec<u8> = self.prefix.iter().copied().chain([0]).collect();
-            OwnerName::from_wire(&prefix).map(|prefix| format!("{prefix}.{levels}.{}", self.apex)).unwrap_or_default()
+            OwnerName::from_wire(&prefix).map_or_default(|prefix| format!("{prefix}.{levels}.{}", self.apex))
         };
         for (region, availability_zones) in &levels.regions {
             if region.len() + 1 > room {

@@ -82,7 +82,7 @@ fn tunnel(config: &Config, disabled_checks: DisabledChecks, identity: Option<&Id
     let tcp = boxed(tcp);
     let Some(proxy) = &config.proxy_url else { return Ok(tcp) };
     // The matcher decodes the credentials in the URL.
-    let parsed = Matcher::builder().all(proxy.to_string()).build().intercept(&config.cluster_url);
+    let parsed = Matcher::builder().all(proxy.to_string()).build_lossy().intercept(&config.cluster_url);
     if proxy.scheme_str() == Some("socks5") {
         let mut socks = SocksV5::new(proxy.clone(), tcp);
         if let Some((user, password)) = parsed.as_ref().and_then(Intercept::raw_auth) {

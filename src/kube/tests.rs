@@ -7,7 +7,7 @@ use http::{HeaderMap, Request, StatusCode};
 use hyper::server::conn::http1;
 use hyper_util::{rt::TokioIo, service::TowerToHyperService};
 use mcdns_model::check::causes;
-use rustls::ServerConfig;
+use rustls::{ServerConfig, crypto::ring};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
@@ -22,10 +22,15 @@ async fn echo(headers: HeaderMap, body: String) -> (StatusCode, String) {
 }
 
 /// Starts a server called `api.example`, and returns the configuration of this user for it.
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 async fn echo_server(user: Value) -> Config {
     let identity = rcgen::generate_simple_self_signed(["api.example".to_owned()]).unwrap();
     let key = identity.signing_key.serialize_der().try_into().unwrap();
-    let tls = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![identity.cert.der().clone()], key);
+    let tls = ServerConfig::builder_with_provider(ring::default_provider().into())
+        .with_safe_default_protocol_versions()
+        .expect("TLS versions")
+        .with_no_client_auth()
+        .with_single_cert(vec![identity.cert.der().clone()], key);
     let acceptor = TlsAcceptor::from(Arc::new(tls.unwrap()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut config = Config::new(format!("https://{}", listener.local_addr().unwrap()).parse().unwrap());

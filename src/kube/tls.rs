@@ -106,13 +106,15 @@ struct LenientVerifier {
 }
 
 impl LenientVerifier {
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     fn new(config: &Config, disabled_checks: DisabledChecks) -> Result<Self, String> {
         let mut authorities = RootCertStore::empty();
         for certificate in config.root_cert.iter().flatten() {
             let added = authorities.add(CertificateDer::from(certificate.clone()));
             added.map_err(|error| format!("a certificate in spec.caBundle cannot be used: {error}"))?;
         }
-        let verifier = WebPkiServerVerifier::builder(Arc::new(authorities)).build();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(authorities), provider).build();
         let verifier = verifier.map_err(|_| {
             "spec.caBundle is required where spec.disabledTLSValidations disables only some checks".to_owned()
         })?;

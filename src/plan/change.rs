@@ -227,8 +227,8 @@ pub(crate) fn checksum(publisher: &str, zone: &OwnerName, changes: &[Change]) ->
     for change in changes {
         add(change.verb());
         add(&change.owner().fqdn());
-        let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
-        let after = change.after().map(Group::sets).unwrap_or_default();
+        let before = change.before().map_or_default(|before| before.group.sets());
+        let after = change.after().map_or_default(Group::sets);
         for (side, sets) in [("before", before), ("after", after)] {
             add(side);
             for set in sets {

@@ -203,8 +203,8 @@ fn short(set: &RecordSet) -> String {
 
 fn text_change(out: &mut Vec<PlanLine>, change: &Change, indent: &str) {
     out.push(PlanLine::new(&format!("{indent}{} {}  # {}", change.verb(), change.owner().fqdn(), change.reason())));
-    let before = change.before().map(|before| before.group.sets()).unwrap_or_default();
-    let after = change.after().map(Group::sets).unwrap_or_default();
+    let before = change.before().map_or_default(|before| before.group.sets());
+    let after = change.after().map_or_default(Group::sets);
     for set in before.iter().filter(|set| !after.contains(set)) {
         let line = PlanLine::new(&format!("{indent}  - {}", with_properties(set, after)));
         out.push(PlanLine { is_removed: true, ..line });
@@ -224,8 +224,8 @@ fn markdown_table(out: &mut String, changes: &[Change]) {
             let sets: Vec<String> = sets.iter().map(|set| code(&with_properties(set, other_side))).collect();
             sets.join("<br>")
         };
-        let old = change.before().map(|before| before.group.sets()).unwrap_or_default();
-        let new = change.after().map(Group::sets).unwrap_or_default();
+        let old = change.before().map_or_default(|before| before.group.sets());
+        let new = change.after().map_or_default(Group::sets);
         let before = cell(old, new);
         let after = cell(new, old);
         let name = code(&change.owner().fqdn());

@@ -71,7 +71,7 @@ pub fn urgencies(apex: &OwnerName, changes: &[Change]) -> Vec<Urgency> {
         changes.iter().filter(|change| change.after().is_none()).map(Change::owner).collect_btree();
     let urgency = |change: &Change| {
         let before = active_targets(&change.before()?.group);
-        let after = change.after().map(active_targets).unwrap_or_default();
+        let after = change.after().map_or_default(active_targets);
         let mut lost = before.difference(&after);
         let Some((urgency, global)) = level(apex, change.owner()) else {
             // Deleting the entire name is not urgent, because that sends no client to a better address.

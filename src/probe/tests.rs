@@ -9,6 +9,7 @@ use mcdns_model::traffic::{AddressVerdict, CheckPolicy, ProbeLimits, ProbeResult
 use rstest::rstest;
 use rustls::{
     ServerConfig, SignatureAlgorithm, SignatureScheme,
+    crypto::ring,
     pki_types::PrivateKeyDer,
     sign::{CertifiedKey, Signer, SigningKey, SingleCertAndKey},
 };
@@ -39,10 +40,14 @@ struct Identity {
 }
 
 impl Identity {
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     fn new() -> Self {
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned(), "127.0.0.1".to_owned()]).unwrap();
         let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-        let builder = ServerConfig::builder().with_no_client_auth();
+        let builder = ServerConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("TLS versions")
+            .with_no_client_auth();
         let mut config = builder.with_single_cert(vec![made.cert.der().clone()], key).unwrap();
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Self { certificate: made.cert.pem(), key: made.signing_key.serialize_pem(), acceptor: Arc::new(config).into() }
@@ -316,10 +321,15 @@ impl Signer for ForeignKey {
 }
 
 #[tokio::test]
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 async fn a_key_that_cannot_be_verified_passes_only_without_verification() {
     for scheme in [SignatureScheme::ECDSA_NISTP521_SHA512, SignatureScheme::ED448] {
         let key = SingleCertAndKey::from(CertifiedKey::new(vec![vec![0_u8].into()], Arc::new(ForeignKey(scheme))));
-        let config = ServerConfig::builder().with_no_client_auth().with_cert_resolver(Arc::new(key));
+        let config = ServerConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("TLS versions")
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(key));
         let identity = Identity { acceptor: Arc::new(config).into(), ..Identity::new() };
         let port = http(Some(&identity), |_| OK.to_owned());
         let verified = CheckPolicy { ca: Some(identity.certificate.into()), ..check(Protocol::Https, port) };

@@ -52,6 +52,7 @@ fn roots(certificates: impl IntoIterator<Item = CertificateDer<'static>>) -> Arc
 }
 
 /// Returns `None` if there is no certificate to trust.
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 pub(crate) fn client_config(trust: &Trust, alpn: &str) -> Option<Arc<ClientConfig>> {
     let provider = Arc::new(ring::default_provider());
     let unverified = Unverified(provider.signature_verification_algorithms);

@@ -22,7 +22,7 @@ pub(crate) fn log_change(zone: &ZoneConfig, change: &Change, cause: &Cause) {
 
 /// Describes the sets of `group` that `other` lacks.
 fn sets_only_in(group: Option<&Group>, other: Option<&Group>) -> String {
-    let [sets, others] = [group, other].map(|group| group.map(Group::sets).unwrap_or_default());
+    let [sets, others] = [group, other].map(|group| group.map_or_default(Group::sets));
     sets.iter().filter(|set| !others.contains(set)).map(describe).collect::<Vec<_>>().join("; ")
 }
 

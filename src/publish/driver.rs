@@ -671,7 +671,7 @@ impl Driver {
             return;
         }
         let (publisher, zone) = (self.zone.publisher().name(), self.zone.apex());
-        let wait = self.pause_end().map(|end| end - Instant::now()).unwrap_or_default();
+        let wait = self.pause_end().map_or_default(|end| end - Instant::now());
         warn!(publisher, %zone, kind = error.kind(), %error, wait = %format_args!("{wait:.0?}"), "publishing failed");
         self.report_sender.send_modify(|report| {
             report.last_error = Some(error.to_string());

@@ -258,15 +258,13 @@ impl Publishing {
     /// The findings about the published names of a zone, as of the last plan or preview.
     pub fn notices(&self, publisher: &str, apex: &OwnerName) -> Vec<Finding> {
         self.handle(publisher, apex)
-            .map(|handle| handle.notices.findings(publisher, apex, handle.is_dry_run))
-            .unwrap_or_default()
+            .map_or_default(|handle| handle.notices.findings(publisher, apex, handle.is_dry_run))
     }
 
     /// Like [`Publishing::notices`], separated by who has to act.
     pub fn notices_by_owner(&self, publisher: &str, apex: &OwnerName) -> NoticesByOwner {
         self.handle(publisher, apex)
-            .map(|handle| handle.notices.by_owner(publisher, apex, handle.is_dry_run))
-            .unwrap_or_default()
+            .map_or_default(|handle| handle.notices.by_owner(publisher, apex, handle.is_dry_run))
     }
 
     /// The record set quota usage of a zone that this replica reconciles, including its pending changes.

@@ -53,7 +53,7 @@ impl Quarantined {
         if !self.change.changed_families().contains(&RecordType::A) {
             return false;
         }
-        let published = self.change.before().map(|before| before.group.sets()).unwrap_or_default();
+        let published = self.change.before().map_or_default(|before| before.group.sets());
         let sets = self.change.after().into_iter().flat_map(Group::sets).filter(|set| answers_address_queries(set));
         let (unchanged, new): (Vec<_>, Vec<_>) = sets.partition(|set| published.contains(set));
         let remains = |set: &&RecordSet| group.sets().contains(set);

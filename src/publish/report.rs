@@ -276,7 +276,7 @@ impl ZoneReport {
         }
         let left = self.troubled().len();
         if left > 0 {
-            let first = self.troubled().into_iter().next().map(ToString::to_string).unwrap_or_default();
+            let first = self.troubled().into_iter().next().map_or_default(ToString::to_string);
             return condition("False", "NamesLeftOut", format!("names not published: {left}, including {first}"));
         }
         condition("True", "Published", String::new())

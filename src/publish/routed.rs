@@ -227,7 +227,7 @@ impl RoutedName {
         let types = self.wanted.rrsets.iter().map(|rrset| rrset.record_type);
         let types: BTreeSet<RecordType> = types.chain(self.routed.iter().map(|set| set.record_type)).collect_btree();
         let mut units = Vec::from_iter(types.iter().map(|&one| unit(one)).collect_btree::<BTreeSet<_>>());
-        let existing = published.map(|published| published.group.sets()).unwrap_or_default();
+        let existing = published.map_or_default(|published| published.group.sets());
         units.stable_sort_by_key(|&one| {
             (!existing.iter().any(|set| type_family(set.record_type) == type_family(one)), type_family(one))
         });

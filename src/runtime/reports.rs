@@ -291,7 +291,7 @@ impl Reports {
             None
         };
         let (held, held_lists) =
-            self.discovery_hold.as_ref().map(|hold| (hold.entries.clone(), hold.unwatched.clone())).unwrap_or_default();
+            self.discovery_hold.as_ref().map_or_default(|hold| (hold.entries.clone(), hold.unwatched.clone()));
         for list in &held_lists {
             // Saved objects may be newer than the report, but no source keeps them any longer.
             result.lists.insert(list.clone());

@@ -30,7 +30,7 @@ impl Digests {
     /// Returns a site's values for the publishing lease: the digest of its objects and cordons, the highest version
     /// that any of its policies has had, and the digest of its dynamic records.
     pub fn of(&self, site: &str) -> (u32, i64, u32) {
-        self.0.get(site).map(|digest| (digest.objects, digest.newest_policy, digest.records)).unwrap_or_default()
+        self.0.get(site).map_or_default(|digest| (digest.objects, digest.newest_policy, digest.records))
     }
 
     /// The highest version of a policy at any site.

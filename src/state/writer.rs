@@ -373,7 +373,7 @@ impl Writer {
         waiting.failing = !succeeded;
         if succeeded {
             waiting.written = batch.up_to;
-            waiting.stats.written_at = Some(now()).filter(|_| batch.up_to > 0);
+            waiting.stats.written_at = (batch.up_to > 0).then(now);
         } else {
             waiting.failures += 1;
             waiting.requeue(batch);

@@ -190,7 +190,7 @@ impl<'a> Writer<'a> {
         }
         let zone = result.map_err(|error| error.to_string())?;
         let current_name = zone.names.get(owner).filter(|one| one.ownership == mcdns_plan::Ownership::Ours);
-        Ok(current_name.map(|current_name| lines(current_name.group.sets())).unwrap_or_default())
+        Ok(current_name.map_or_default(|current_name| lines(current_name.group.sets())))
     }
 }
 

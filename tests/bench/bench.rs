@@ -294,6 +294,6 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
 
 impl Benchmark {
     fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+        self.to_possible_value().map_or_default(|value| value.get_name().to_owned())
     }
 }

@@ -115,7 +115,7 @@ fn changes(federation: &Federation, computation: &mut Computation) -> anyhow::Re
 
 fn in_own_process(size: Size) -> anyhow::Result<Value> {
     let here = std::env::current_exe().context("where this program is cannot be told")?;
-    let name = size.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
+    let name = size.to_possible_value().map_or_default(|value| value.get_name().to_owned());
     let mut command = Command::new("taskset");
     let output = command.args(["--cpu-list", CORE]).arg(here).args(["--inside", &name]).output();
     let output = output.context("`taskset` cannot be started")?;

@@ -229,7 +229,7 @@ fn the_lowest_ttl_that_is_set_applies_and_a_high_one_defeats_a_check() {
         let policy = format!(
             "{{apiVersion: mcdns.io/v1alpha1, kind: TrafficPolicy, metadata: {{name: web, namespace: shop}}, spec: {{
               {}targetRefs: [{{kind: Service, name: web}}], healthCheck: {{protocol: HTTP}}}}}}",
-            of_policy.map(|ttl| format!("ttl: {ttl}, ")).unwrap_or_default()
+            of_policy.map_or_default(|ttl| format!("ttl: {ttl}, "))
         );
         replace(&demo.join("host/policy.yaml"), &policy);
         assert_eq!(ttl_in(&demo, WEB), ttl);

@@ -107,7 +107,7 @@ fn wait(address: SocketAddr, zone: &Zone, mut secondary: Option<&mut Secondary>)
                 "{:?} has {found:?} and not {} in {PATIENCE:?}\n{}",
                 secondary.as_ref().map(|secondary| secondary.kind),
                 zone.serial,
-                secondary.as_ref().map(|secondary| secondary.log()).unwrap_or_default()
+                secondary.as_ref().map_or_default(|secondary| secondary.log())
             ),
         }
     }

@@ -54,7 +54,7 @@ pub fn run(target: &Target, case: &Case) -> Option<String> {
             return Some(story(case, step, &outcome, &found));
         }
         if let Outcome::Answer(reply, _) = outcome {
-            given.extend(reply.edns.map(|edns| edns.options).unwrap_or_default());
+            given.extend(reply.edns.map_or_default(|edns| edns.options));
         }
     }
     None
@@ -90,7 +90,7 @@ pub fn serial(address: SocketAddr, apex: &str) -> anyhow::Result<u32> {
 /// # Errors
 /// Fails if the transfer is refused or incomplete, or if a signature is wrong.
 pub fn transfer(address: SocketAddr, apex: &str, key: Option<&str>) -> anyhow::Result<Vec<String>> {
-    let key = key.map(|key| format!("+key={key}")).unwrap_or_default();
+    let key = key.map_or_default(|key| format!("+key={key}"));
     let reply = query(address, &format!("{apex} AXFR +tcp {key}"))?;
     if reply.rcode != 0 || reply.answer.len() < 2 {
         bail!("{reply}");

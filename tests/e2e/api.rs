@@ -118,7 +118,7 @@ impl Api {
             _ => "application/json",
         };
         let request = Request::builder().method(method).uri(path).header("content-type", content);
-        let request = request.body(body.map(Value::to_string).unwrap_or_default().into_bytes()).expect("a request");
+        let request = request.body(body.map_or_default(Value::to_string).into_bytes()).expect("a request");
         match within(self.client.request::<Value>(request))? {
             Ok(value) => Ok(value),
             Err(kube::Error::Api(status)) => Err(Refused { code: status.code, message: status.message.clone() }),
@@ -131,7 +131,7 @@ impl Api {
     pub fn request(&self, method: &Method, path: &str, body: Option<&Value>) -> Value {
         match self.try_request(method, path, body) {
             Ok(value) => value,
-            Err(refused) => panic!("{method} {path}: {refused}\n{}", body.map(pretty).unwrap_or_default()),
+            Err(refused) => panic!("{method} {path}: {refused}\n{}", body.map_or_default(pretty)),
         }
     }
 

@@ -79,7 +79,7 @@ impl Asker {
 
     fn end(&mut self) -> Told {
         self.end.store(true, Ordering::Relaxed);
-        self.thread.take().map(|thread| thread.join().expect("a client")).unwrap_or_default()
+        self.thread.take().map_or_default(|thread| thread.join().expect("a client"))
     }
 }
 

@@ -6,6 +6,7 @@ use data_encoding::BASE64;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
+    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer},
 };
 use serde_json::{Value, json};
@@ -81,19 +82,31 @@ impl Authority {
     }
 
     /// What a client needs that trusts nobody else.
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     pub fn client(&self) -> Arc<ClientConfig> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.der().clone()).expect("a certificate");
-        Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+        Arc::new(
+            ClientConfig::builder_with_provider(ring::default_provider().into())
+                .with_safe_default_protocol_versions()
+                .expect("TLS versions")
+                .with_root_certificates(roots)
+                .with_no_client_auth(),
+        )
     }
 }
 
 impl Identity {
     /// What a server needs that has this certificate.
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     pub fn server_settings(&self) -> Arc<ServerConfig> {
         let chain = vec![CertificateDer::from(self.certificate.der().to_vec())];
         let key = PrivateKeyDer::try_from(self.key.serialize_der()).expect("a key");
-        let settings = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key);
+        let settings = ServerConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("TLS versions")
+            .with_no_client_auth()
+            .with_single_cert(chain, key);
         Arc::new(settings.expect("a certificate with its key"))
     }
 }

@@ -333,7 +333,7 @@ impl Drop for Mcdns {
 
 /// Sends a request to an admin port, with a bearer token if one is given. Returns the status and the body.
 pub fn request(admin: SocketAddr, method: &str, path: &str, token: Option<&str>) -> Result<(u16, String), String> {
-    let authorization = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
+    let authorization = token.map_or_default(|token| format!("Authorization: Bearer {token}\r\n"));
     exchange(admin, &format!("{method} {path} HTTP/1.1\r\nHost: {admin}\r\n{authorization}"))
 }
 

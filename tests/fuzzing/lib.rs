@@ -50,10 +50,7 @@ where
         let random = Xoroshiro128PlusPlus::seed_from_u64(seed.rotate_left(32) ^ number);
         let Some(value) = generator.generate(&mut Rng::new(random, &Options::default())) else { continue };
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| test(&value))) {
-            #[expect(clippy::print_stderr, reason = "tests are asked for what they say there")]
-            {
-                eprintln!("value {number} of {count}: {value:#?}");
-            }
+            eprintln!("value {number} of {count}: {value:#?}");
             resume_unwind(panic);
         }
     }

@@ -100,7 +100,7 @@ impl Rule {
 
     /// The expression in Prometheus's syntax. `$covered` becomes the problems that the rule covers.
     pub(super) fn expression(&self) -> String {
-        let expression = self.expression.replace("$covered", &self.covered.map(problem).unwrap_or_default());
+        let expression = self.expression.replace("$covered", &self.covered.map_or_default(problem));
         expression.replace("$pod", "$site, instance, pod").replace("$site", "job, namespace")
     }
 

@@ -479,7 +479,7 @@ async fn simulate(capacity: u32, events: Vec<(u8, usize, usize, u64)>) {
                     let data = match (detail >> (2 * level)) % 4 {
                         0 => ONE.to_owned(),
                         1 if kind % 2 == 0 => "AAAA 2001:db8::1".to_owned(),
-                        1 | 2 => above.map(|above| format!("CNAME {above}.")).unwrap_or_default(),
+                        1 | 2 => above.map_or_default(|above| format!("CNAME {above}.")),
                         _ => String::new(),
                     };
                     let changed = fixture.edit(&zone.apex, &[format!("s{service}.{suffix}")], &data);

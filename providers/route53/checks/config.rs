@@ -63,7 +63,7 @@ fn described(check: &CheckPolicy, address: Option<IpAddr>, host: Option<&OwnerNa
         Protocol::Https => HealthCheckType::Https,
         Protocol::Grpc => return Err("Route 53 has no gRPC checks".to_owned()),
     };
-    let path = Some(check.path.clone()).filter(|_| kind != HealthCheckType::Tcp);
+    let path = (kind != HealthCheckType::Tcp).then(|| check.path.clone());
     let is_expected = |status: u16| check.expected_statuses.iter().any(|(from, to)| (*from..=*to).contains(&status));
     if path.is_some() && (100..600).any(|status| is_expected(status) != (200..400).contains(&status)) {
         return Err("Route 53 accepts the statuses 200 to 399, whatever expectedStatuses says".to_owned());

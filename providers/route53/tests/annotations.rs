@@ -218,7 +218,7 @@ impl Zone {
     /// Lists the address sets as `TYPE[:IDENTIFIER][=WEIGHT] TARGETS`. An alias is `>` and the target's first label.
     fn sets(&self, host: &str) -> String {
         let describe = |set: &RecordSet| {
-            let identifier = set.set_identifier.as_ref().map(|identifier| format!(":{identifier}")).unwrap_or_default();
+            let identifier = set.set_identifier.as_ref().map_or_default(|identifier| format!(":{identifier}"));
             let weight =
                 if let Some(Routing::Weight(weight)) = &set.routing { format!("={weight}") } else { String::new() };
             let alias = set.alias.as_ref().and_then(|alias| Some(format!(">{}", alias.name.split_once('.')?.0)));

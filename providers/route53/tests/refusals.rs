@@ -72,7 +72,7 @@ async fn a_full_zone_refuses_excess_names_with_the_aws_message() {
     let mut writer = fixture.writer(&json!({}));
     let step = writer.step(&forty_names(), Scope::Zone).await;
     assert_eq!((step.done, step.error), (5, None), "SOA, NS, and five names with ownership records");
-    let message = writer.zone.quarantine().values().next().map(|one| one.words.clone()).unwrap_or_default();
+    let message = writer.zone.quarantine().values().next().map_or_default(|one| one.words.clone());
     assert!(message.contains("MAX_RRSETS_BY_ZONE"), "{message}");
 }
 
@@ -193,7 +193,7 @@ async fn a_foreign_txt_at_the_ownership_name_causes_no_retry_loop() {
         assert_eq!((step.done, step.error), (0, None));
     }
     assert!(fixture.calls("ChangeResourceRecordSets") <= 4);
-    let message = writer.zone.quarantine().values().next().map(|one| one.words.clone()).unwrap_or_default();
+    let message = writer.zone.quarantine().values().next().map_or_default(|one| one.words.clone());
     assert!(message.contains("already exists"), "{message}");
 }
 

@@ -27,7 +27,7 @@ async fn failover_tokens(hosts: usize, clusters: &str, spec: &str, rule: Option<
     let names: Vec<_> = (0..hosts).map(|index| format!("h{index}.{APEX}")).collect();
     let federation = Federation::ingress(&names.iter().map(String::as_str).collect::<Vec<_>>(), clusters);
     federation.set_policy(Some(policy(spec)));
-    federation.edit_policy(|policy| policy.client_rules = rule.map(rules).unwrap_or_default().into());
+    federation.edit_policy(|policy| policy.client_rules = rule.map_or_default(rules).into());
     let fixture = Fixture::new();
     let mut writer = fixture.writer(&json!({}));
     let mut site = TestSite::new(fixture.publisher(&json!({})), manager(), name(APEX), "a", &["a", "b"]);

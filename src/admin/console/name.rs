@@ -51,7 +51,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
     let owner = owner.await?;
     let tracked = owner.as_ref().and_then(|(record, _)| admin.monitor().health.records.get(record).cloned());
     let usage = owner.as_ref().and_then(|(_, usage)| usage.as_ref());
-    let unserved = usage.map(RecordUsage::unserved_locations).unwrap_or_default();
+    let unserved = usage.map_or_default(RecordUsage::unserved_locations);
     let in_view = if detail.view.is_some() { usage } else { None };
     let state = owner.as_ref().map(|(record, _)| names::health_in_view(&admin, record, in_view));
     let last_hour =

@@ -281,8 +281,8 @@ fn confirmation(admin: &Admin, request: &SimulateQuery, ended_drains: &[DrainSum
         Action::Uncordon => ("DELETE", "cordon", "Uncordon", "It returns to the answers at once if it is healthy."),
     };
     let route = format!("/api/v1/clusters/{}/{route}", utf8_percent_encode(cluster, NON_ALPHANUMERIC));
-    let over = over.map(|over| over.to_string()).unwrap_or_default();
-    let ttl = ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
+    let over = over.map_or_default(|over| over.to_string());
+    let ttl = ttl.map_or_default(|ttl| ttl.to_string());
     let to = to.as_deref().unwrap_or_default();
     let route =
         link(&route, &[("namespaces", namespaces), ("records", records), ("to", to), ("over", &over), ("ttl", &ttl)]);

@@ -106,7 +106,7 @@ impl Selection {
             name.name,
             PUBLISH_LABEL
         );
-        let source = self.disabled(SourceKind::Labels).map(|why| format!("; also, {why}")).unwrap_or_default();
+        let source = self.disabled(SourceKind::Labels).map_or_default(|why| format!("; also, {why}"));
         format!("{cause}; run {command}{source}")
     }
 

@@ -342,6 +342,7 @@ fn parse_url(text: &str) -> Result<Uri> {
     })
 }
 
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn connector(settings: &Settings) -> Result<TlsConnector> {
     let mut roots = RootCertStore::empty();
     if let Some(path) = &settings.admin_access.client_ca.value {

@@ -127,7 +127,7 @@ fn render(explained: &ExplainedName, output: Output) -> String {
         lines.extend(answered.records.iter().map(|record| format!("    {record}")));
     }
     if let Some(record) = &explanation.record {
-        let origin = record.origin.as_ref().map(|origin| format!(" ({})", OneLine(origin))).unwrap_or_default();
+        let origin = record.origin.as_ref().map_or_default(|origin| format!(" ({})", OneLine(origin)));
         lines.extend(heading(&record.record));
         if let Some(line) = lines.last_mut() {
             line.push_str(&origin);

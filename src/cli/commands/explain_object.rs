@@ -164,7 +164,7 @@ fn render(ExplainedObject { object, clusters, names, findings, .. }: &ExplainedO
         output.paint(Paint::Strong, if names.is_empty() { "It has no names" } else { "Names" }),
     ];
     for one in names {
-        let view = one.view.as_ref().map(|view| format!(" (view {})", OneLine(view))).unwrap_or_default();
+        let view = one.view.as_ref().map_or_default(|view| format!(" (view {})", OneLine(view)));
         lines.push(format!("  {}{view}: {}", one.name, OneLine(&one.answer)));
         lines.extend(one.publishers.iter().map(|one| {
             let separator = if one.message.is_empty() { "" } else { "; " };

@@ -50,7 +50,7 @@ fn zones(view: &ServedView<'_>, wanted: &[OwnerName]) -> Result<String> {
             bail!(with_help(format!("there is no zone {apex}"), format!("the zones are {}", all.join(", "))));
         }
     }
-    let mut text = view.view().map(|view| format!("; view {}\n", view.name)).unwrap_or_default();
+    let mut text = view.view().map_or_default(|view| format!("; view {}\n", view.name));
     for zone in served.into_iter().filter(|zone| wanted.is_empty() || wanted.contains(zone.apex())) {
         if !text.is_empty() {
             text.push('\n');

@@ -90,7 +90,7 @@ fn print_summary(facts: &[(&str, String)], state: &State, server: &DnsServer, hi
     lines[0] = lines[0].replacen("serving", &output.paint(Paint::Strong, "serving"), 1);
     if let Some(address) = server.server().addresses().first() {
         let local = state.engine().served().find(|one| one.view().is_none_or(|view| view.has_client(address.ip())));
-        let examples = local.map(|engine| engine.example_names()).unwrap_or_default();
+        let examples = local.map_or_default(|engine| engine.example_names());
         if !examples.is_empty() {
             lines.push("try:".to_owned());
         }

@@ -79,7 +79,7 @@ impl<'a> ServerChoice<'a> {
         if !self.is_named() {
             let context =
                 if port.is_in_cluster() { kube_clients::context_name(self.host, self.settings) } else { None };
-            let context = context.map(|name| format!(" in context {name}")).unwrap_or_default();
+            let context = context.map_or_default(|name| format!(" in context {name}"));
             self.output.say(&format!("asking {}{context}", port.describe()));
         }
     }

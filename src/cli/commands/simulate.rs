@@ -178,7 +178,7 @@ fn summary(names: &[SimulatedName]) -> String {
         }
     }
     let view = names.first().and_then(|name| name.view.as_ref());
-    parts.join(", ") + &view.map(|view| format!(" (view {})", OneLine(view))).unwrap_or_default()
+    parts.join(", ") + &view.map_or_default(|view| format!(" (view {})", OneLine(view)))
 }
 
 fn list(names: &BTreeSet<ClusterName>, separator: &str) -> String {

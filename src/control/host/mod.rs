@@ -198,7 +198,7 @@ impl Host {
 impl Verb<'_> {
     fn request(self, target: &ApiPath<'_>, body: Option<&Value>) -> Result<Request<Body>, ApiError> {
         let (requests, name) = target.split()?;
-        let bytes = || body.map(Value::to_string).unwrap_or_default().into_bytes();
+        let bytes = || body.map_or_default(Value::to_string).into_bytes();
         let field_manager = Some(MANAGER.to_owned());
         let post = PostParams { field_manager: field_manager.clone(), ..PostParams::default() };
         let apply = PatchParams::apply(MANAGER).force();

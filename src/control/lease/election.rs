@@ -118,7 +118,7 @@ impl Election {
         };
         // Expiry counts from the response, not from the request, because the holder may have renewed in between.
         self.observe(lease.as_ref(), Instant::now());
-        let holder = lease.as_ref().map(|lease| lease.spec.holder_identity.clone()).unwrap_or_default();
+        let holder = lease.as_ref().map_or_default(|lease| lease.spec.holder_identity.clone());
         let is_holder = holder == self.options.identity;
         if !is_holder {
             self.term = None;

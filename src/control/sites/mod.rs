@@ -116,7 +116,7 @@ fn reconcile(mut running: Deliveries, objects: &SiteObjects, context: &Context) 
     }
     let deliveries = servers.into_iter().map(|(name, server)| {
         let site = objects.sites.get(&name).filter(|_| name != objects.own);
-        let secret = site.map(|(spec, _)| spec.secret_ref.as_ref().map(|one| one.name.clone()).unwrap_or_default());
+        let secret = site.map(|(spec, _)| spec.secret_ref.as_ref().map_or_default(|one| one.name.clone()));
         let key = (name, own.epoch, server.namespace.clone(), secret.clone());
         let delivery = running.remove(&key).unwrap_or_else(|| start(context, key.0.clone(), server, own.epoch, secret));
         (key, delivery)

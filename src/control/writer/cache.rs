@@ -281,7 +281,7 @@ impl ObjectCache {
 
     /// The values of the existing object that a write must preserve, such as the transition times of conditions.
     pub(super) fn kept(&self, key: &StandingKey) -> Kept {
-        self.existing(key).map(|existing| existing.kept.clone()).unwrap_or_default()
+        self.existing(key).map_or_default(|existing| existing.kept.clone())
     }
 
     /// Forgets an object that no longer exists.

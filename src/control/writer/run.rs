@@ -79,7 +79,7 @@ impl Task {
         match self {
             Self::Record(record) | Self::Status(record) => record.name.namespace.clone(),
             Self::Traffic(TrafficObject::Policy(policy)) => policy.namespace.clone(),
-            Self::Discovered(name) => WorkloadRef::of_endpoint(name).map(|one| one.name.namespace).unwrap_or_default(),
+            Self::Discovered(name) => WorkloadRef::of_endpoint(name).map_or_default(|one| one.name.namespace),
             Self::Cluster(_) | Self::Domain(_) | Self::Traffic(_) | Self::UnusedGroup(_) | Self::Crds => {
                 Lane::default()
             }

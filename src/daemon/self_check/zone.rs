@@ -84,7 +84,7 @@ impl Zone {
             let views: Vec<_> = views.map(|zone| zone.name_servers).collect();
             views.iter().flatten().find(|(name, addresses)| !addresses.is_empty() || !name.is_at_or_below(apex))?;
             let fixed = engine.served().find_map(|view| view.snapshot().authoritative(apex)?.entry(apex))?.rrsets;
-            let online = signers.get(apex).map(|signer| signer.apex_rrsets()).unwrap_or_default();
+            let online = signers.get(apex).map_or_default(|signer| signer.apex_rrsets());
             let signing = settings.signing.get(apex);
             if signing.is_some() && online.is_empty() {
                 return None;
@@ -96,7 +96,7 @@ impl Zone {
                 views,
                 keys: keys.flat_map(Rrset::data).filter_map(|data| parse_key(data)).collect(),
                 is_published: published.contains(apex),
-                parent_servers: signing.map(|signing| signing.parent_servers.clone()).unwrap_or_default(),
+                parent_servers: signing.map_or_default(|signing| signing.parent_servers.clone()),
                 sites: SiteAddresses::of(state),
             })
         };

@@ -111,7 +111,7 @@ fn misfit(parameters: &BTreeMap<u16, Vec<u8>>) -> Option<String> {
     if parameters.contains_key(&NO_DEFAULT_ALPN) && !parameters.contains_key(&ALPN) {
         return Some("`no-default-alpn` needs `alpn`".to_owned());
     }
-    let mut keys = parameters.get(&MANDATORY)?.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]]));
+    let mut keys = parameters.get(&MANDATORY)?.as_chunks().0.iter().map(|pair| u16::from_be_bytes(*pair));
     let missing = keys.find(|key| *key == MANDATORY || !parameters.contains_key(key))?;
     Some(format!("`mandatory` names `{}`, which is missing", key_name(missing)))
 }

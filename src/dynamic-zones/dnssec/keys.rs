@@ -157,7 +157,7 @@ impl Keys {
         let rolling = candidates.iter().find(|keys| {
             keys.key.id == key.id && keys.rollover.as_ref().is_some_and(|rollover| !retired.contains(&rollover.key.id))
         });
-        let (rollover, suspended) = rolling.map(|keys| (keys.rollover.clone(), keys.suspended)).unwrap_or_default();
+        let (rollover, suspended) = rolling.map_or_default(|keys| (keys.rollover.clone(), keys.suspended));
         let united = Self { rollover, suspended, ..Self::new(candidates.first()?.zone.clone(), key.clone()) };
         let additional: SortedMap<_, _> = live().filter(|key| !united.has(&key.id)).map(|key| (&key.id, key)).collect();
         Some(Self { additional: additional.into_values().cloned().collect(), ..united })

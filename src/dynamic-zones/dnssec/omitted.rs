@@ -75,7 +75,7 @@ impl OmittedSigning {
             if omitted.as_ref().is_some_and(SortedMap::is_empty) {
                 break;
             }
-            let served = omitted.as_ref().map(|markers| self.served(markers, &runtime)).unwrap_or_default();
+            let served = omitted.as_ref().map_or_default(|markers| self.served(markers, &runtime));
             // Until the start is over, any zone may still appear.
             let may_block = omitted.as_ref().map_or(self.may_be_linked, |markers| markers.values().any(blocks_start));
             let is_omitted = served.values().any(|marker| blocks_start(marker));

@@ -251,7 +251,7 @@ impl DynamicZone {
         if self.records().is_some() {
             let has_usable_copy = self.damaged_copy.is_none() && !self.store.has_host();
             let copy = has_usable_copy.then(|| self.store.copy_path());
-            let copy = copy.map(|path| format!(" (as in {path})")).unwrap_or_default();
+            let copy = copy.map_or_default(|path| format!(" (as in {path})"));
             let meanwhile = format!("the dynamic records that were read last{copy} are served, and updates fail");
             return self.store.status(&meanwhile);
         }

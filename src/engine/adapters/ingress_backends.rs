@@ -72,7 +72,7 @@ impl<'a> IngressBackends<'a> {
     }
 
     fn of_host(&self, host: &str) -> BTreeSet<&'a str> {
-        let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
+        let wildcard = host.split_once('.').map_or_default(|(_, parent)| format!("*.{parent}"));
         let matched = [host, &wildcard, ""].into_iter().find_map(|rule| self.rules.get(rule));
         // Any backend may serve a host that no rule matches.
         let rules = matched.map_or_else(|| self.rules.values().collect(), |rule| vec![rule]);

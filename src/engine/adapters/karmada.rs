@@ -143,7 +143,7 @@ impl<'a> Bound<'a> {
     }
 
     fn export(&self, view: &mut View<'_>, cluster: &ClusterName) -> Export {
-        let mut addresses = self.binding.status(cluster).map(|status| status.addresses.clone()).unwrap_or_default();
+        let mut addresses = self.binding.status(cluster).map_or_default(|status| status.addresses.clone());
         if self.workload.kind == WorkloadKind::Service
             && let Some(Resource::Service(service)) = current_service(view, cluster, &self.workload.name)
             && (!service.load_balancer.is_empty() || service.kind != ServiceType::LoadBalancer)

@@ -138,7 +138,7 @@ impl<'a> View<'a> {
         let rarest =
             labels(selector).min_by_key(|label| self.references.get(&self.key.scope, label).map(SortedSet::len));
         let mut found = SortedMap::new();
-        for name in rarest.map(|label| self.referring(label)).unwrap_or_default() {
+        for name in rarest.map_or_default(|label| self.referring(label)) {
             if let Some((object, Resource::Router(router))) =
                 self.model.resource(ResourceKind::IstioService, &self.key.scope, name)
                 && let RouterFact::IstioService(service) = &router.fact

@@ -299,7 +299,7 @@ impl<'a> Workload<'a> {
 
     /// Returns the keys of the objects that the targets are derived from, apart from [`Workload::inputs_in`].
     pub(crate) fn inputs(self, discovery: &Discovery) -> Vec<ObjectKey> {
-        let mut keys = self.objects().map(Objects::host_inputs).unwrap_or_default();
+        let mut keys = self.objects().map_or_default(Objects::host_inputs);
         for Exported { key, .. } in self.contributing_exports() {
             keys.push(key.clone());
             keys.extend(discovery.inputs(key, *self.model));
@@ -309,7 +309,7 @@ impl<'a> Workload<'a> {
 
     /// Returns the keys of the objects that the export in a member is derived from on demand.
     pub(crate) fn inputs_in(self, cluster: &ClusterName) -> Vec<ObjectKey> {
-        self.objects().map(|objects| objects.member_inputs(*self.model, cluster)).unwrap_or_default()
+        self.objects().map_or_default(|objects| objects.member_inputs(*self.model, cluster))
     }
 
     /// Describes the object that would export the workload in a cluster. Returns `None` for a discovered workload,

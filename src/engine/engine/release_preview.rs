@@ -65,5 +65,5 @@ impl ReleasePreview {
 
 /// Unlike the entries in a change, these RRsets include the CNAME of a level without addresses.
 fn rrsets(snapshot: &Snapshot, change: &NameChange) -> Vec<Rrset> {
-    snapshot.authoritative(&change.apex).map(|zone| zone.rrsets_at(&change.owner)).unwrap_or_default()
+    snapshot.authoritative(&change.apex).map_or_default(|zone| zone.rrsets_at(&change.owner))
 }

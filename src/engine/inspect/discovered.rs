@@ -31,7 +31,7 @@ impl Inspector<'_> {
             return Vec::new();
         }
         let winner = self.owner_of(name);
-        let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
+        let label = |index| name.labels().nth(index).map_or_default(String::from_utf8_lossy);
         // A name with levels begins with `SERVICE.NAMESPACE.DOMAIN.svc`.
         let service = label(0);
         let namespace = label(1);

@@ -80,7 +80,7 @@ impl Inspector<'_> {
     /// Lists the other members that appear to be the drained cluster.
     fn twins_of(&self, drain: &DrainState) -> String {
         let cluster = self.facts.clusters().states.get(&drain.spec.cluster);
-        cluster.map(|cluster| cluster.twins.join(", ")).unwrap_or_default()
+        cluster.map_or_default(|cluster| cluster.twins.join(", "))
     }
 
     /// Returns the findings about all drains.
@@ -175,8 +175,8 @@ fn drained(state: &DrainState, status: Option<&DrainStatus>, twins: &str) -> Rec
     };
     let cluster = &state.spec.cluster;
     let blocked = status.blocked.join(", ");
-    let awaited = state.shared.as_ref().map(|shared| shared.awaited.join(", ")).unwrap_or_default();
-    let silent = state.shared.as_ref().map(|shared| shared.silent.join(", ")).unwrap_or_default();
+    let awaited = state.shared.as_ref().map_or_default(|shared| shared.awaited.join(", "));
+    let silent = state.shared.as_ref().map_or_default(|shared| shared.silent.join(", "));
     let warning = RemainingAddress::warning(cluster, &state.remaining_addresses());
     let mut message = match status.phase {
         DrainPhase::LoweringTtl => lowering_ttl(state, status),

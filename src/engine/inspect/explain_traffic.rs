@@ -98,7 +98,7 @@ impl TrafficExplanation {
 
     /// Names the policy and its site, for a heading.
     pub fn policy_title(&self) -> Option<String> {
-        let site = self.policy_site.as_ref().map(|site| format!(" (site {site})")).unwrap_or_default();
+        let site = self.policy_site.as_ref().map_or_default(|site| format!(" (site {site})"));
         Some(format!("TrafficPolicy {}{site}", self.policy.as_ref()?))
     }
 }

@@ -43,7 +43,7 @@ impl Inspector<'_> {
         // Grouped by relevance, the most relevant first.
         let mut hints: [Vec<String>; 3] = Default::default();
         let text = name.to_string();
-        let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
+        let label = |index| name.labels().nth(index).map_or_default(String::from_utf8_lossy);
         let first = label(0);
         let second = label(1);
         for (key, state) in self.layer.records() {

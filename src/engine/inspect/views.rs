@@ -49,8 +49,7 @@ impl Inspector<'_> {
         let mut findings = self.served_findings(|inspector| {
             let mut new = Vec::new();
             for (key, state) in inspector.layer.records().iter().filter(|(key, _)| inspector.layer.is_present(key)) {
-                let known =
-                    self.layer.records().get(key).map(|state| self.findings_of(state, false)).unwrap_or_default();
+                let known = self.layer.records().get(key).map_or_default(|state| self.findings_of(state, false));
                 let own = inspector.findings_of(state, true).into_iter();
                 new.extend(own.filter(|one| known.iter().all(|other| other.reason != one.reason)));
             }

@@ -45,7 +45,7 @@ pub(super) fn pool_paths(export: &mut Export, behind: &[&Export], routes: &[&Exp
     };
     let dead_ends = &proxies(false) - &proxies(true);
     for one in behind.iter().filter(|one| one.has_ready_backend()) {
-        let mut own = one.forwarding.as_ref().map(|one| one.path.clone()).unwrap_or_default();
+        let mut own = one.forwarding.as_ref().map_or_default(|one| one.path.clone());
         // An Ingress in front of a gateway has the Pods of that gateway as its backend.
         let services = one.forwarding.iter().flat_map(|one| &one.services).filter(|(name, _)| dead_ends.contains(name));
         if let Some((name, _)) = services.clone().next()

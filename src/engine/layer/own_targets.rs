@@ -64,7 +64,7 @@ impl TargetUsers {
                 self.by_host.remove(&host);
             }
         }
-        let written = context.model.workload(key).map(|workload| context.load_balancers(workload)).unwrap_or_default();
+        let written = context.model.workload(key).map_or_default(|workload| context.load_balancers(workload));
 
         for host in
             written.into_iter().flat_map(|(_, items)| host_names(items)).filter(|host| context.is_in_a_zone(host))

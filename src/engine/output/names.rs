@@ -301,7 +301,7 @@ impl ServedView<'_> {
 
     fn targets_by_name(&self, key: &RecordId) -> SortedMap<OwnerName, Vec<ClusterTarget>> {
         let context = self.layer.context();
-        self.computed(key).map(|computed| context.published_targets(&computed)).unwrap_or_default()
+        self.computed(key).map_or_default(|computed| context.published_targets(&computed))
     }
 }
 

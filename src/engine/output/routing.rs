@@ -362,7 +362,7 @@ impl ServedView<'_> {
 
     /// Returns the names of the records that a drain concerns.
     pub fn drained_names(&self, drain: &str) -> DrainedNames {
-        let records = self.traffic.drains().states().get(drain).map(DrainState::records).unwrap_or_default();
+        let records = self.traffic.drains().states().get(drain).map_or_default(DrainState::records);
         let mut drained = DrainedNames::default();
         let wait = |record| self.layer.records().get(record)?.unresolved.as_ref();
         for (record, _) in records.iter().filter(|(record, _)| wait(record).is_none_or(|wait| !wait.is_negative)) {

@@ -38,7 +38,7 @@ impl WorkloadReport {
         let record = &self.record;
         let refused_all = record.claims.is_empty() && !record.refusals.is_empty();
         if !record.in_force() || refused_all {
-            let cause = record.refusals.first().map(ToString::to_string).unwrap_or_default();
+            let cause = record.refusals.first().map_or_default(ToString::to_string);
             return condition("Ready", false, "NotAccepted", format!("nothing is published: {cause}"));
         }
         let mut wanted = record.wanted.iter();

@@ -91,7 +91,7 @@ impl WorkloadReport {
                 is_candidate: is_used || own.is_some() && coverage.includes(pool),
                 outcome,
                 shares,
-                wanted: own.map(|own| wanted[own]).unwrap_or_default(),
+                wanted: own.map_or_default(|own| wanted[own]),
                 weight: audience.weight(pool, coverage.host(), &audience.ready),
             });
         }

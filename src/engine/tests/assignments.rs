@@ -97,7 +97,7 @@ fn the_advice_moves_only_the_contested_name(
     let expected: Vec<_> = server.served().into_iter().map(moved).collect();
     assert_eq!(server.rrsets_at(name), ["A 10.0.0.1"]);
 
-    server.load(vec![with_rules(Some(follow(&help(&server), rules.map(parse).unwrap_or_default())))]);
+    server.load(vec![with_rules(Some(follow(&help(&server), rules.map_or_default(parse))))]);
     assert_eq!(server.served(), expected);
     let reasons: Vec<_> = server.engine.inspect().problems().iter().map(|one| one.reason.as_str()).collect();
     assert_eq!(reasons, ["namespace-not-allowed"], "only the previous holder is told");

@@ -61,7 +61,7 @@ impl Federation {
         let key = RecordId::object(kind, NamespacedName::new("test", "nginx"));
         let endpoints = self.engine.default_view().endpoints_of(&key).expect("the record is there");
         let line = |endpoint: EndpointRrset| {
-            let label = endpoint.service_name.map(|name| format!(" [{name}]")).unwrap_or_default();
+            let label = endpoint.service_name.map_or_default(|name| format!(" [{name}]"));
             let targets = endpoint.targets.join(" ");
             format!("{} {} {} {targets}{label}", endpoint.owner, endpoint.ttl, endpoint.record_type)
         };

@@ -113,7 +113,7 @@ impl Outcome {
 
     /// Describes the outcome of a pool that the context names. `subject` names what its state is about.
     pub(crate) fn describe(&self, terms: Terms, subject: Option<String>) -> String {
-        let subject = subject.map(|subject| format!(" ({subject})")).unwrap_or_default();
+        let subject = subject.map_or_default(|subject| format!(" ({subject})"));
         format!("{}{subject}{}", self.wording(terms).alone(), self.describe_effect(terms))
     }
 

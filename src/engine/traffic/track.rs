@@ -310,7 +310,7 @@ impl Evaluator<'_> {
                 };
                 of_addresses.add((&pool.name, cause), || {
                     let target = probe.socket_address();
-                    let reason = result.map(|result| format!(": {}", result.reason)).unwrap_or_default();
+                    let reason = result.map_or_default(|result| format!(": {}", result.reason));
                     let finding = Finding::new(cause, format!("{target} in {} {what}{reason}", pool.label()));
                     let finding = finding.caused_by(Cause::Cluster(pool.name.clone()));
                     finding.with_severity(Severity::Warning).help(help)

@@ -36,7 +36,7 @@ pub(crate) struct Event {
 impl Causes {
     /// Attributes all changes to the first of these clusters.
     pub(crate) fn of_clusters(clusters: &[ClusterName]) -> Self {
-        let others = clusters.first().map(of_cluster).unwrap_or_default();
+        let others = clusters.first().map_or_default(of_cluster);
         Self { others, ..Self::default() }
     }
 

@@ -9,7 +9,7 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::{rt::TokioIo, server::conn::auto, service::TowerToHyperService};
 use kube::{Client, Config};
 use rstest::rstest;
-use rustls::ServerConfig;
+use rustls::{ServerConfig, crypto::ring};
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::watch,
@@ -40,10 +40,14 @@ struct Server {
 }
 
 impl Server {
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     async fn start(protocol: &str) -> Self {
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let key = identity.signing_key.serialize_der().try_into().unwrap();
-        let builder = ServerConfig::builder().with_no_client_auth();
+        let builder = ServerConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("TLS versions")
+            .with_no_client_auth();
         let mut tls = builder.with_single_cert(vec![identity.cert.der().clone()], key).unwrap();
         tls.alpn_protocols = vec![protocol.into()];
         let acceptor = TlsAcceptor::from(Arc::new(tls));

@@ -259,7 +259,7 @@ impl Finding {
         parts.push(paint(format!("{}[{}]", self.severity, self.code.as_str())));
         let texts = [self.object.as_deref(), self.field.as_deref(), Some(&self.message)];
         parts.extend(texts.into_iter().flatten().map(|text| OneLine(text).to_string()));
-        parts.join(": ") + &self.help.as_ref().map(Help::line).unwrap_or_default()
+        parts.join(": ") + &self.help.as_ref().map_or_default(Help::line)
     }
 
     /// Returns the subject's key, if it is one object of a supported kind.
@@ -306,7 +306,7 @@ fn reason_text<S: Serializer>(reason: &Reason, serializer: S) -> Result<S::Ok, S
 /// `web.shop.example.com`. If there are none and the name `is_missing`, the result lists all rejected objects that
 /// could define names, and all unreadable sources.
 pub fn hints<'d>(name: &OwnerName, is_missing: bool, findings: impl IntoIterator<Item = &'d Finding>) -> Vec<String> {
-    let label = |index| name.labels().nth(index).map(String::from_utf8_lossy).unwrap_or_default();
+    let label = |index| name.labels().nth(index).map_or_default(String::from_utf8_lossy);
     let namespace = label(1);
     let name = label(0);
     let mut matching = Vec::new();

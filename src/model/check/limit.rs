@@ -32,7 +32,7 @@ impl LimitedFindings {
     /// Returns the findings in the order in which they were added.
     pub fn finish(self) -> Vec<Finding> {
         let summary = self.worst.map(|worst| {
-            let file: Arc<str> = worst.place.as_ref().map(|place| place.file.clone()).unwrap_or_default();
+            let file: Arc<str> = worst.place.as_ref().map_or_default(|place| place.file.clone());
             let finding = Finding::new(worst.reason, format!("only the first {MAX_FINDINGS} findings are listed"));
             let help = format!("fix them to see the other {}", self.omitted);
             finding.with_severity(worst.severity).at(&file, 0, 0).help(help)

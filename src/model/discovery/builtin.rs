@@ -147,7 +147,7 @@ impl IngressFact {
     /// Returns the most specific rule that matches a host. A catch-all that forwards nothing, such as a fixed 404
     /// response, does not match.
     pub fn rule_of(&self, host: &str) -> Option<(&String, &HostBackends)> {
-        let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}")).unwrap_or_default();
+        let wildcard = host.split_once('.').map_or_default(|(_, parent)| format!("*.{parent}"));
         let mut rules = [host, &wildcard, ""].into_iter().filter_map(|rule| self.backends.get_key_value(rule));
         let found = rules.find(|(_, backends)| !backends.is_challenge);
         found.filter(|(rule, backends)| !rule.is_empty() || !backends.services.is_empty() || backends.allows_unready)

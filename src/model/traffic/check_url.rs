@@ -51,7 +51,7 @@ impl CheckUrl {
             None | Some(0) => return Err("the port of the URL is not between 1 and 65535".to_owned()),
             Some(port) => port,
         };
-        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let query = uri.query().map_or_default(|query| format!("?{query}"));
         let path = format!("{}{query}", uri.path());
         let mut check = CheckPolicy { path, expected_statuses: vec![(200, 299)], ..CheckPolicy::new(protocol, port) };
         let target = if let Ok(address) = authority.host().trim_matches(['[', ']']).parse::<IpAddr>() {

@@ -105,7 +105,7 @@ impl<'a> NamePlanner<'a> {
 
     fn within_policy(&mut self, change: Change) -> Option<Change> {
         let Some(before) = change.before() else { return Some(change) };
-        let wanted = change.after().map(Group::sets).unwrap_or_default();
+        let wanted = change.after().map_or_default(Group::sets);
         let policy = self.options.policy;
         let protected = before.group.sets().iter().map(|set| set.record_type).filter(|&existing| match policy {
             Policy::Sync => false,

@@ -74,7 +74,7 @@ fn planned(existing: &str, wanted: &str, policy: Policy, adopt: bool) -> Plan {
 
 /// Summarizes a plan as a list such as `replace foo, create new, skip bar`.
 fn steps(plan: &Plan) -> String {
-    let first = |owner: &OwnerName| owner.to_string().split('.').next().map(str::to_owned).unwrap_or_default();
+    let first = |owner: &OwnerName| owner.to_string().split('.').next().map_or_default(str::to_owned);
     let changes = plan.changes.iter().map(|change| format!("{} {}", change.verb(), first(change.owner())));
     let skipped = plan.skipped.iter().map(|skipped| format!("skip {}", first(&skipped.owner)));
     changes.chain(skipped).collect::<Vec<_>>().join(", ")
@@ -155,7 +155,7 @@ fn a_correct_manual_delegation_is_left_alone(#[case] existing: &str, #[case] exp
 
 /// Returns the record sets after the plan's first change, and the number of entries in `skipped`.
 fn outcome(plan: &Plan) -> (String, usize) {
-    let sets = plan.changes.first().and_then(Change::after).map(Group::sets).unwrap_or_default();
+    let sets = plan.changes.first().and_then(Change::after).map_or_default(Group::sets);
     let sets: Vec<String> = sets.iter().map(|set| format!("{} {}", set.record_type, set.values().join(" "))).collect();
     (sets.join(", "), plan.skipped.len())
 }

@@ -49,6 +49,7 @@ fn read_tokens(path: &Path) -> Result<Tokens, Error> {
     Tokens::read(path).map_err(|problem| unusable("tokenFile", path, problem))
 }
 
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn read_server(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, Error> {
     let chain = CertificateDer::pem_slice_iter(&read_pem("certificate", certificate)?).collect::<Result<Vec<_>, _>>();
     let chain = chain.ok().filter(|chain| !chain.is_empty());

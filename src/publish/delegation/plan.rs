@@ -175,8 +175,8 @@ impl Planner<'_> {
     /// The sets of all owners at a name, after its change.
     fn sets_after<'s>(&'s self, name: &OwnerName, change: Option<&'s Change>) -> Vec<&'s RecordSet> {
         let existing = self.current.names.get(name).into_iter().flat_map(CurrentName::all_sets).map(|(set, _)| set);
-        let replaced = change.and_then(Change::before).map(|before| before.group.sets()).unwrap_or_default();
-        let written = change.and_then(Change::after).map(Group::sets).unwrap_or_default();
+        let replaced = change.and_then(Change::before).map_or_default(|before| before.group.sets());
+        let written = change.and_then(Change::after).map_or_default(Group::sets);
         existing.filter(|set| !replaced.contains(set)).chain(written).collect()
     }
 

@@ -60,7 +60,7 @@ impl<'a> AnnotatedName<'a> {
     ) -> Option<Self> {
         let with_addresses = existing.filter(|one| one.all_sets().any(|(set, _)| answers_address_queries(set)));
         let is_ours = with_addresses.is_none_or(|one| one.ownership == Ownership::Ours && one.former.is_none());
-        let published = with_addresses.map(|one| one.group.sets()).unwrap_or_default();
+        let published = with_addresses.map_or_default(|one| one.group.sets());
         (is_ours && wanted.unsettled.is_none()).then_some(Self { publisher, wanted, annotations, published })
     }
 

@@ -120,7 +120,7 @@ impl<'a> Restrictions<'a> {
             let has_newer_policy = name.policy.as_ref().is_some_and(|policy| newer.contains(&policy.source));
             let healthy = healthy_targets(name);
             if let Some(annotations) = name.annotations.as_mut().map(Arc::make_mut) {
-                let existing_sets = existing.map(|one| one.group.sets()).unwrap_or_default();
+                let existing_sets = existing.map_or_default(|one| one.group.sets());
                 let had_sets = !annotations.sets.is_empty();
                 self.restrict_sets(&mut annotations.sets, existing_sets);
                 self.restrict_sets(&mut annotations.fallback, existing_sets);
@@ -133,11 +133,7 @@ impl<'a> Restrictions<'a> {
                 // A missing link also looks like a change, so all sites must be known.
                 self.knows_all_sites() && self.lease.knowledge_of(&owner) == Some(Knowledge::Changed)
             } else if self.gap <= Some(Gap::Records) || has_newer_policy {
-                self.remove_outdated_targets(
-                    name,
-                    existing.map(|one| one.group.sets()).unwrap_or_default(),
-                    &BTreeSet::new(),
-                );
+                self.remove_outdated_targets(name, existing.map_or_default(|one| one.group.sets()), &BTreeSet::new());
                 true
             } else if let Some(next) = published.and_then(|one| self.failover(zone, source, name, &healthy, &one.group))
             {

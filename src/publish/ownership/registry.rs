@@ -219,7 +219,7 @@ impl TxtRegistry {
         after: Option<&Group>,
     ) -> Result<MarkStep, Unpublishable> {
         let mut step = MarkStep::default();
-        let mut stored: Vec<Mark> = before.map(|before| before.marks.clone()).unwrap_or_default();
+        let mut stored: Vec<Mark> = before.map_or_default(|before| before.marks.clone());
         for mark in after.map(|after| self.marks(apex, after)).transpose()?.unwrap_or_default() {
             let has_same_key = |other: &Mark| other.owner == mark.owner && other.set.identifier == mark.set.identifier;
             match stored.iter().position(has_same_key).map(|at| stored.remove(at)) {

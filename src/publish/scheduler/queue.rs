@@ -199,7 +199,7 @@ impl Queue {
 
     /// The lane of a queued change.
     pub(crate) fn lane(&self, owner: &OwnerName) -> Lane {
-        self.get(owner).map(|entry| entry.lane.clone()).unwrap_or_default()
+        self.get(owner).map_or_default(|entry| entry.lane.clone())
     }
 
     pub(crate) fn demands(&self) -> [Option<Demand>; 4] {

@@ -53,7 +53,7 @@ impl Catalog {
     pub fn insert_zone(&mut self, zone: Arc<AuthoritativeZone>, file: &Arc<str>, note: Note) {
         let apex = zone.apex().clone();
         // Only the state directory needs a digest.
-        let digest = self.state.as_ref().map(|_| both_zone_digests(&zone)).unwrap_or_default();
+        let digest = self.state.as_ref().map_or_default(|_| both_zone_digests(&zone));
         self.master.findings.remove(&apex);
         if let Some(before) =
             self.master.whole.authoritative(&apex).cloned().or_else(|| self.resume_zone(&zone, digest))

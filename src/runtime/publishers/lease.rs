@@ -57,7 +57,7 @@ pub(super) fn without_probes(state: &State) -> SiteView {
     let member = |scope: &Scope| if let Scope::Member(name) = scope { Some(name.clone()) } else { None };
     for (name, site) in &mut view.sites {
         let report = roster.peers().get(name).map_or(roster.own_report(), |peer| peer.report.as_ref());
-        site.skipped = report.map(|report| report.skipped.clone()).unwrap_or_default();
+        site.skipped = report.map_or_default(|report| report.skipped.clone());
         site.repeated = if name == roster.name() {
             state.report_dates().keys().filter_map(|list| member(&list.scope)).collect_btree()
         } else {

@@ -44,7 +44,7 @@ fn limitations(
             names.entry(apex).or_default().extend(more);
         }
     }
-    let mut limitations = runtime.publishing().map(|publishing| publishing.limitations(&names)).unwrap_or_default();
+    let mut limitations = runtime.publishing().map_or_default(|publishing| publishing.limitations(&names));
     // A contested name may belong to another record, so drop the limitations of that record's policy.
     limitations.retain(|rated| rated.limitation.policy == *policy);
     let settings = runtime.policy.get().map(PolicyStore::load);

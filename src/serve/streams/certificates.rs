@@ -146,6 +146,7 @@ impl ResolvesServerCert for Reloading {
 }
 
 /// The cryptography provider of all listeners.
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
@@ -168,6 +169,7 @@ impl CertificateFiles {
     }
 }
 
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn read(files: &CertificateFiles) -> Result<CertifiedKey, CertificateError> {
     let CertificateFiles { certificate, key } = files;
     let octets = octets(certificate)?;

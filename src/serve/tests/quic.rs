@@ -30,6 +30,7 @@ struct Fixture {
     _directory: tempfile::TempDir,
 }
 
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn serve(options: ListenerOptions) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).expect("a certificate");

@@ -101,7 +101,7 @@ pub(crate) fn steer(snapshot: &mut Snapshot, owner: &str, selection: Selection, 
 /// that is `None`. All other clients get the answers of the steered name `others`.
 pub(crate) fn steer_by_cluster(snapshot: &mut Snapshot, owner: &str, own: Option<&str>, others: &str) {
     let get = |owner: &str| snapshot.steering().get(&name(&format!("{owner}.example.com"))).cloned().expect("steered");
-    let by_cluster = [("tokyo-2".into(), own.map(get).unwrap_or_default())].into();
+    let by_cluster = [("tokyo-2".into(), own.map_or_default(get))].into();
     let steered = SteeredName { by_cluster, ..SteeredName::clone(&get(others)) };
     snapshot.steering_mut().set(name(&format!("{owner}.example.com")), Some(Arc::new(steered)));
 }

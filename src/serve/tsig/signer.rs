@@ -114,7 +114,7 @@ impl Signer {
             self.algorithm.write(&mut algorithm);
             Fields { algorithm, time: now, fudge: FUDGE, error: 0, other: Vec::new() }
         });
-        let previous = self.previous.as_ref().map(prior).unwrap_or_default();
+        let previous = self.previous.as_ref().map_or_default(prior);
         let variables = match self.position {
             Position::First => fields.variables(&self.key.name),
             Position::Later => fields.timers().to_vec(),

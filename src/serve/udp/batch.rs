@@ -67,7 +67,8 @@ impl<'s, A: Address> Requests<'s, A> {
         if (self.singles < SINGLES || self.singles.is_multiple_of(SINGLES))
             && let Some(receiver) = &mut self.receiver
         {
-            let result = receiver.receive(self.buffers.chunks_exact_mut(MAX_REQUEST), wait, |index, length, route| {
+            let buffers = self.buffers.as_chunks_mut::<MAX_REQUEST>().0.iter_mut().map(|buffer| &mut buffer[..]);
+            let result = receiver.receive(buffers, wait, |index, length, route| {
                 self.received.push((index * MAX_REQUEST..index * MAX_REQUEST + length, route));
             });
             match result {

@@ -203,7 +203,7 @@ impl SharedObject {
         });
 
         self.set_statement(ObjectStatement { copy: own, defeats: tombstones }, links);
-        let failovers = effective.as_ref().map(|own| foreign_failovers(own, &copies, links)).unwrap_or_default();
+        let failovers = effective.as_ref().map_or_default(|own| foreign_failovers(own, &copies, links));
         Decision { effective, conflicts: links.precedence.conflicts(&copies), fallback, failovers, due }
     }
 

@@ -128,8 +128,7 @@ impl SiteEntries {
     pub(super) fn hold(&self, site: &str) -> Option<RemoteHold> {
         let checksum = self.checksum()?.to_owned();
         let keys = Arc::clone(&self.hold.keys);
-        let end =
-            self.hold.until.map(|_| format!(" until nothing has returned for {RETURN_SECONDS} s")).unwrap_or_default();
+        let end = self.hold.until.map_or_default(|_| format!(" until nothing has returned for {RETURN_SECONDS} s"));
         let message =
             format!("the report of site {site} lost {} of its entries at once; they remain in effect{end}", keys.len());
         Some(RemoteHold { checksum, message, keys })

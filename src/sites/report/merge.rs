@@ -60,7 +60,7 @@ pub(crate) fn adopt_newer_lists(report: &mut SiteReport, other: &SiteReport) -> 
         }
     }
     let earlier = if has_kept_entries(report) { report.shards.pop() } else { None };
-    let mut kept: Shard = earlier.map(Arc::unwrap_or_clone).unwrap_or_default();
+    let mut kept: Shard = earlier.map_or_default(Arc::unwrap_or_clone);
     let entries = other.shards.iter().flat_map(|shard| shard.iter()).filter(|(key, entry)| is_replaced(key, entry));
     kept.extend(entries.map(|(key, entry)| (key.clone(), Arc::clone(entry))));
     report.shards.push(Arc::new(kept));

@@ -122,7 +122,7 @@ impl Reader {
         };
         let stored = || Some(Self::new(&self.kept_report_name()).read(objects).ok()??.report);
         let previous = self.latest.clone().or_else(stored);
-        let lists = previous.map(|previous| merge::adopt_newer_lists(&mut report, &previous)).unwrap_or_default();
+        let lists = previous.map_or_default(|previous| merge::adopt_newer_lists(&mut report, &previous));
         let mut objects = Vec::new();
         // The kept lists are stored again when they change. Their versions matter only at a linked site.
         if !lists.keys().eq(self.kept.keys()) || report.site.is_some() && lists != self.kept {

@@ -163,7 +163,7 @@ fn compile(path: &Path) -> Result<GeoTable, Box<dyn Error>> {
         let place: Place = if let Some(known) = decoded.get(&offset) {
             *known
         } else {
-            *decoded.entry(offset).or_insert(found.decode::<Record>()?.map(Record::place).unwrap_or_default())
+            *decoded.entry(offset).or_insert(found.decode::<Record>()?.map_or_default(Record::place))
         };
         let network = found.network()?;
         let network = ipnet::IpNet::new(network.network(), network.prefix())?;
@@ -323,7 +323,7 @@ mod tests {
         }
         // Points both branches of the first 40 nodes at the next node, so that the tree has 2⁴⁰ paths.
         let mut shared = good.clone();
-        for (node, next) in shared.chunks_exact_mut(6).zip(1..=40) {
+        for (node, next) in shared.as_chunks_mut::<6>().0.iter_mut().zip(1..=40) {
             node.copy_from_slice(&[0, 0, next, 0, 0, next]);
         }
         assert!(!read(&shared));

@@ -135,7 +135,7 @@ impl ApiError {
                     Server::Karmada => "the user of sources.karmada.kubeconfig",
                     _ => "the service account",
                 };
-                let rule = rule(detail).map(|rule| format!(": {rule}")).unwrap_or_default();
+                let rule = rule(detail).map_or_default(|rule| format!(": {rule}"));
                 format!("not allowed ({detail}); give {user} get, list and watch on it{rule}")
             }
             Self::NotFound => "the server does not have this kind".to_owned(),

@@ -189,7 +189,7 @@ impl Member {
             ProbeOutcome::CertificateRejected(detail) => ("has a certificate that is not accepted", detail),
             ProbeOutcome::Unauthorized(detail) => ("rejects the token of mcdns", detail),
         };
-        let address = self.settings().shown_address().map(|address| format!(" ({address})")).unwrap_or_default();
+        let address = self.settings().shown_address().map_or_default(|address| format!(" ({address})"));
         let message = format!("{} {problem}: {detail}{address}", self.name);
         Some(ProbeFailure { message: message.into(), help: self.advice(outcome).into() })
     }

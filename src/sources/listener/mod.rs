@@ -112,6 +112,7 @@ where
 
 /// Like [`serve`], for a router that has pages and therefore makes the checks of [`browser`] itself. With a
 /// certificate, the port accepts TLS as well as plain HTTP, so that adding a certificate breaks no probe or scrape.
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 pub async fn serve_site(
     listener: TcpListener,
     router: Router,

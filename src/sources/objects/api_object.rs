@@ -143,7 +143,7 @@ pub(crate) fn parse_object(
     let restored = restore.zip(object.as_ref()).map(|(restore, object)| {
         Restored { key: key.clone(), uid: uid.clone(), created: object.created, restore: restore.into() }.into()
     });
-    let resource_version = meta.resource_version.map(|version| version.0.into_owned()).unwrap_or_default();
+    let resource_version = meta.resource_version.map_or_default(|version| version.0.into_owned());
     Ok(ParsedObject {
         key,
         object,

@@ -102,7 +102,7 @@ pub(super) fn cluster_metadata(input: &Input<'_>) -> ClusterFact {
     ClusterFact {
         cordoned: cordon.is_some_and(|value| value != "false"),
         cordon_reason: cordon.filter(|value| !matches!(*value, "" | "true" | "false")).map(Into::into),
-        labels: input.meta.labels.as_ref().map(to_map).unwrap_or_default(),
+        labels: input.meta.labels.as_ref().map_or_default(to_map),
         release: release(input.meta),
         check: input.meta.annotations.as_ref().and_then(|one| one.check.as_deref()).map(|url| url.trim().into()),
         is_host: input.meta.annotations.as_ref().is_some_and(|one| one.in_cluster.as_deref() == Some("true")),

@@ -242,7 +242,7 @@ impl Reader<'_> {
         let key = self.key(known, &meta);
         // Check the metadata before applying the selector, because a misspelt label can be why the object is not
         // selected.
-        let mut warnings = metadata.map(|node| unknown_fields(shapes::METADATA, node, "metadata")).unwrap_or_default();
+        let mut warnings = metadata.map_or_default(|node| unknown_fields(shapes::METADATA, node, "metadata"));
         if !is_selected(known, selector, &meta) {
             warnings.extend(miscased_label(known, selector, &meta));
             if meta.labels.is_none() {

@@ -46,8 +46,8 @@ pub(super) fn convert(text: &str) -> Result<Converted, FileError> {
     };
     loop {
         match converter.next()? {
-            (Event::StreamEnd, _) => return Ok(converter.out),
-            (Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd, _) => {}
+            (Event::StreamEnd { .. }, _) => return Ok(converter.out),
+            (Event::StreamStart { .. } | Event::DocumentStart { .. } | Event::DocumentEnd { .. }, _) => {}
             (event, span) => {
                 converter.record_line(&span.start);
                 converter.value(event, &span.start, 0, false)?;
@@ -74,7 +74,7 @@ impl<'t> Converter<'t> {
             Some(Ok(next)) => Ok(next),
             Some(Err(error)) => Err(error_at(error.marker(), error.info())),
             // The parser returns `None` only after the end of the stream.
-            None => Ok((Event::StreamEnd, Span::default())),
+            None => Err(error_at(&Span::default().start, "the file ends too early")),
         }
     }
 
@@ -85,18 +85,18 @@ impl<'t> Converter<'t> {
         }
         let from = self.out.json.len();
         let anchor = match event {
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id: anchor, .. } => {
                 let json =
                     self.anchors.get(&anchor).ok_or_else(|| error_at(start, "an alias within its own anchor"))?;
                 self.out.json.push_str(json);
                 return self.count_copy(from, start);
             }
-            Event::Scalar(text, style, anchor, tag) => {
-                self.write(&scalar(text, style, tag.as_deref()));
+            Event::Scalar { value, style, anchor_id: anchor, tag, .. } => {
+                self.write(&scalar(value, style, tag.as_deref()));
                 anchor
             }
-            Event::SequenceStart(_, anchor, _) => self.list(depth, is_items).map(|()| anchor)?,
-            Event::MappingStart(_, anchor, _) => self.map(depth).map(|()| anchor)?,
+            Event::SequenceStart { anchor_id: anchor, .. } => self.list(depth, is_items).map(|()| anchor)?,
+            Event::MappingStart { anchor_id: anchor, .. } => self.map(depth).map(|()| anchor)?,
             _ => return Err(error_at(start, "a value is missing")),
         };
         if anchor != 0 {
@@ -111,7 +111,7 @@ impl<'t> Converter<'t> {
         self.out.json.push('[');
         loop {
             let (event, span) = self.next()?;
-            if matches!(event, Event::SequenceEnd) {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 self.close(']');
                 return Ok(());
             }
@@ -130,10 +130,10 @@ impl<'t> Converter<'t> {
         let mut merged = Vec::new();
         loop {
             let (event, Span { start: key_start, .. }) = self.next()?;
-            let is_merge = matches!(&event, Event::Scalar(key, ScalarStyle::Plain, _, None) if key == "<<");
+            let is_merge = matches!(&event, Event::Scalar { value, style: ScalarStyle::Plain { .. }, tag: None, .. } if value == "<<");
             let key = match event {
-                Event::MappingEnd => break,
-                Event::Scalar(key, _, 0, _) => key.into_owned(),
+                Event::MappingEnd { .. } => break,
+                Event::Scalar { value, anchor_id: 0, .. } => value.into_owned(),
                 event => match serde_json::from_str(&self.detached(event, &key_start, depth)?) {
                     Ok(Value::String(key)) => key,
                     Ok(key @ (Value::Number(_) | Value::Bool(_))) => key.to_string(),
@@ -220,7 +220,7 @@ impl<'t> Converter<'t> {
 fn scalar(text: Cow<'_, str>, style: ScalarStyle, tag: Option<&Tag>) -> Value {
     let is_text = tag.is_some_and(|tag| tag.suffix() == "str" || (tag.handle().is_empty() && tag.suffix() == "!"));
     let is_typed = tag.is_some_and(|tag| ["int", "float", "bool", "null"].contains(&tag.suffix()));
-    if is_text || style != ScalarStyle::Plain && !is_typed {
+    if is_text || !matches!(style, ScalarStyle::Plain { .. }) && !is_typed {
         return Value::String(text.into_owned());
     }
     match &*text {

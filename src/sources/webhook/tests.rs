@@ -84,7 +84,7 @@ impl Fixture {
         let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
         let lines = head.lines().filter_map(|line| line.split_once(": "));
         let mut kinds = lines.filter(|(key, _)| key.eq_ignore_ascii_case("content-type"));
-        (status, kinds.next().map(|(_, value)| value.to_owned()).unwrap_or_default(), body.to_owned())
+        (status, kinds.next().map_or_default(|(_, value)| value.to_owned()), body.to_owned())
     }
 
     async fn apply(&self, changes: Value) -> (u16, String) {

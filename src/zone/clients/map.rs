@@ -194,7 +194,7 @@ pub(super) fn order(network: IpNet) -> (IpAddr, u8) {
 /// Returns the location of a network. Fields that the network does not set are taken from its cluster.
 fn location_of(network: &ClientNetwork, members: &BTreeMap<ClusterName, Member>) -> Location {
     let member = network.cluster.as_ref().and_then(|cluster| members.get(cluster));
-    let mut location = member.map(|member| member.location.clone()).unwrap_or_default();
+    let mut location = member.map_or_default(|member| member.location.clone());
     location.cluster = network.cluster.clone().unwrap_or_default();
     if network.region.is_some() && network.region != location.region {
         location.region.clone_from(&network.region);

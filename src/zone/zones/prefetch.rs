@@ -11,7 +11,7 @@ use super::{QueryName, Snapshot, Zone, table};
 const NAMES: usize = 32;
 
 /// One value for each name, on the stack.
-pub(super) type PerName<T> = SmallVec<[T; NAMES]>;
+pub(super) type PerName<T> = SmallVec<T, NAMES>;
 
 impl Snapshot {
     /// Prefetches the answers at the names with which `questions` start. `name` is only a buffer.

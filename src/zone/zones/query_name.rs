@@ -93,7 +93,7 @@ impl QueryName {
         self.starts[labels] = at as u8;
         self.labels = labels;
         // Length octets are at most 63, below every upper-case letter, so the whole name can be folded at once.
-        for block in self.wire.chunks_exact_mut(BLOCK).take(at / BLOCK + 1) {
+        for block in self.wire.as_chunks_mut::<BLOCK>().0.iter_mut().take(at / BLOCK + 1) {
             block.make_ascii_lowercase();
         }
 

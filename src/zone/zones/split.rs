@@ -21,7 +21,7 @@ impl Snapshot {
             (view, snapshot)
         };
         let views: ViewSnapshots = views.into_iter().enumerate().map(numbered).collect();
-        let mut combined = views.last().map(|(_, last)| last.clone()).unwrap_or_default();
+        let mut combined = views.last().map_or_default(|(_, last)| last.clone());
         combined.generation = Generation(views.iter().map(|(_, one)| one.generation.0).sum());
         combined.views = Some(views);
         combined

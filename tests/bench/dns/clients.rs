@@ -237,6 +237,7 @@ impl Link {
 }
 
 /// Returns a TLS client configuration that trusts only this certificate.
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn trusting(certificate: &Path, protocol: Protocol) -> anyhow::Result<rustls::ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(certificate)?)?;

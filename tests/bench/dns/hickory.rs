@@ -70,6 +70,7 @@ pub(crate) fn serve(setup: &Setup) -> anyhow::Result<()> {
     })
 }
 
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn certificate(chain: &Path, key: &Path) -> anyhow::Result<Arc<dyn ResolvesServerCert>> {
     let chain = CertificateDer::pem_file_iter(chain)?.collect::<Result<Vec<_>, _>>()?;
     let key = PrivateKeyDer::from_pem_file(key)?;

@@ -55,7 +55,7 @@ pub(super) fn measure(
     })?;
     let [stopped, hung] = [0, 1].map(|first| seconds.iter().skip(first).step_by(2).copied().fold(0.0, f64::max));
     let measured = format!("{stopped:.2} s if it refuses connections, {hung:.2} s if it hangs");
-    let timing = retry.map(|retry| format!(" with retryInterval {retry}")).unwrap_or_default();
+    let timing = retry.map_or_default(|retry| format!(" with retryInterval {retry}"));
     let what = format!("backend death to changed answer{timing}, worst of {RECORDS}");
     if has_peers {
         report.information(format!("{what}, {} vantage points", vantage_points.len()), measured);

@@ -111,6 +111,7 @@ impl Served {
         quinn::ClientConfig::new(Arc::new(config))
     }
 
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     fn client_config(&self, versions: &[&'static SupportedProtocolVersion], protocol: &[u8]) -> rustls::ClientConfig {
         let certificate = fs::read(self.scratch.path("tls.crt")).expect("a certificate");
         let mut roots = rustls::RootCertStore::empty();

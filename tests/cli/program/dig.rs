@@ -135,7 +135,7 @@ impl Dig {
             let after = |mark: &str| line.split_once(mark).map(|(_, rest)| rest);
             let word = |rest: &str| rest.split([',', ';']).next().unwrap_or_default().to_owned();
             if line.starts_with(";; ->>HEADER") {
-                reply.status = after("status: ").map(word).unwrap_or_default();
+                reply.status = after("status: ").map_or_default(word);
             } else if let Some(flags) = line.strip_prefix(";; flags: ") {
                 reply.flags = word(flags);
             } else if line.starts_with("; EDNS:") {

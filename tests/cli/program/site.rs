@@ -101,7 +101,7 @@ impl Program {
     #[track_caller]
     pub(crate) fn update_with(&self, client: &str, key: Option<(&str, &str)>, lines: &str) -> String {
         let scratch = Scratch::new();
-        let key = key.map(|(name, secret)| format!("key hmac-sha256:{name} {secret}\n")).unwrap_or_default();
+        let key = key.map_or_default(|(name, secret)| format!("key hmac-sha256:{name} {secret}\n"));
         let (ip, port) = (self.server.ip(), self.server.port());
         let script = format!("server {ip} {port}\n{key}zone {APEX}.\n{lines}\nsend\n");
         fs::write(scratch.path("script"), script).expect("a script");

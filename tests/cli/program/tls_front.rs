@@ -13,6 +13,7 @@ use tokio::{io::copy_bidirectional, net::TcpStream};
 use tokio_rustls::TlsAcceptor;
 
 /// Returns the port of the new server, and writes its self-signed certificate for `name` to a file.
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 pub(crate) fn tls_front(server: SocketAddr, name: &str, certificate: &Path) -> u16 {
     let pair = rcgen::generate_simple_self_signed([name.to_owned()]).expect("a certificate");
     fs::write(certificate, pair.cert.pem()).expect("written");

@@ -21,7 +21,7 @@ use tokio::{
 };
 use tokio_rustls::{
     TlsAcceptor,
-    rustls::{ServerConfig, pki_types::PrivateKeyDer},
+    rustls::{ServerConfig, crypto::ring, pki_types::PrivateKeyDer},
 };
 
 use super::ApiServer;
@@ -56,11 +56,16 @@ struct Counts {
 impl ApiServer {
     /// Serves this API server with a new self-signed certificate. Also returns the configuration of a client that
     /// trusts it. Needs a Tokio runtime.
+    #[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
     pub fn serve_tls(&self, protocols: Protocols) -> (TlsServer, Config) {
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
         let certificate = identity.cert.der();
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-        let settings = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate.clone()], key);
+        let settings = ServerConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("TLS versions")
+            .with_no_client_auth()
+            .with_single_cert(vec![certificate.clone()], key);
         let server = TlsServer::start(self.router(), &settings.expect("a certificate with its key"), protocols);
         let mut config = Config::new(format!("https://{}", server.address()).parse().expect("a URL"));
         config.root_cert = Some(vec![certificate.to_vec()]);

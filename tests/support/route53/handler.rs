@@ -350,7 +350,7 @@ fn list_zones_by_name(inner: &Inner, query: &BTreeMap<String, String>) -> Result
         return Err(ApiError::invalid_input("The input is not valid: hostedzoneid needs dnsname"));
     }
     let start = name.map(|name| Name::parse(name).map_err(|problem| ApiError::new(400, "InvalidDomainName", problem)));
-    let start = (start.transpose()?.map(|name| name.order()).unwrap_or_default(), id.cloned().unwrap_or_default());
+    let start = (start.transpose()?.map_or_default(|name| name.order()), id.cloned().unwrap_or_default());
     let mut zones: Vec<((Vec<u8>, String), &Zone)> =
         inner.zones.values().map(|zone| ((zone.apex.order(), zone.id.clone()), zone)).collect();
     zones.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -382,7 +382,7 @@ fn describe(zone: &Zone) -> String {
         writer.element("DelegationSet", |set| {
             set.element("NameServers", |servers| {
                 let own = zone.sets().find(|set| set.kind == "NS" && set.name == zone.apex.escaped());
-                for server in own.map(|set| set.values.as_slice()).unwrap_or_default() {
+                for server in own.map_or_default(|set| set.values.as_slice()) {
                     servers.leaf("NameServer", server.trim_end_matches('.'));
                 }
             });

@@ -73,7 +73,7 @@ impl Name {
     /// The sort key for listings: the labels in reverse, each followed by a dot. Characters below the dot in ASCII
     /// (`*`, `-`) therefore sort a longer label before its prefix (`ListResourceRecordSets`, "Sort order").
     pub(super) fn order(&self) -> Vec<u8> {
-        self.labels.iter().rev().flat_map(|label| label.iter().copied().chain([b'.'])).collect()
+        self.labels.iter().rev().flat_map(|label| label.iter().copied().chain(*b".")).collect()
     }
 
     /// True for the zone's apex and everything below.

@@ -16,7 +16,7 @@ use support::api_server::{ApiServer, Protocols};
 use tokio::net::TcpStream;
 use tokio_rustls::{
     TlsConnector,
-    rustls::{ClientConfig, RootCertStore},
+    rustls::{ClientConfig, RootCertStore, crypto::ring},
 };
 
 fn error_status<T>(result: Result<T, kube::Error>) -> Status {
@@ -64,12 +64,17 @@ async fn a_plural_covers_all_api_groups_that_have_it() {
 }
 
 #[tokio::test]
+#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 async fn tls_server_negotiates_its_protocol_and_counts_connections() {
     for (protocols, is_http2) in [(Protocols::Http2AndHttp1, true), (Protocols::Http1, false)] {
         let (server, config) = ApiServer::member().serve_tls(protocols);
         let mut roots = RootCertStore::empty();
         roots.add(config.root_cert.unwrap().remove(0).into()).unwrap();
-        let mut settings = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let mut settings = ClientConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()
+            .expect("TLS versions")
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         settings.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         let stream = TcpStream::connect(server.address()).await.unwrap();
         let connector = TlsConnector::from(Arc::new(settings));

@@ -424,7 +424,7 @@ impl World {
     /// Lists the address sets of the first name as `TYPE[:IDENTIFIER][=WEIGHT]`.
     pub(super) fn sets(&self) -> String {
         let describe = |set: &RecordSet| {
-            let identifier = set.set_identifier.as_ref().map(|identifier| format!(":{identifier}")).unwrap_or_default();
+            let identifier = set.set_identifier.as_ref().map_or_default(|identifier| format!(":{identifier}"));
             let weight =
                 if let Some(Routing::Weight(weight)) = set.routing { format!("={weight}") } else { String::new() };
             format!("{}{identifier}{weight}", set.kind)

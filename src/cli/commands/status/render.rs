@@ -76,7 +76,7 @@ pub(super) fn checklist(
         let separator = if check.summary.is_empty() { "" } else { ": " };
         lines.push(format!("{verdict} {}{separator}{}", OneLine(&check.name), OneLine(&check.summary)));
         for problem in &check.problems {
-            let since = problem.since.map(|since| format!(" (since {})", clock_time(since, now()))).unwrap_or_default();
+            let since = problem.since.map_or_default(|since| format!(" (since {})", clock_time(since, now())));
             lines.push(format!("{:10}{}{since}", "", OneLine(&problem.message)));
             lines.push(format!("{:12}help: {}", "", OneLine(&problem.help)));
             lines.extend(problem.consequences.iter().map(|line| format!("{:12}- {}", "", OneLine(line))));
@@ -100,8 +100,7 @@ pub(super) fn checklist(
 /// The state of the server, its cordons and drains, and the table of clusters.
 pub(super) fn clusters(overview: &Overview, server: &str, output: Output) -> String {
     let Overview { ready, leader, zones, clusters, .. } = overview;
-    let view =
-        overview.view.as_ref().map(|view| format!("; the table shows view {}", OneLine(view))).unwrap_or_default();
+    let view = overview.view.as_ref().map_or_default(|view| format!("; the table shows view {}", OneLine(view)));
     let mut lines = vec![format!(
         "\n{server} is {}{}: {}, {} of {} ready{view}",
         if *ready { "ready" } else { "not ready" },

@@ -239,7 +239,7 @@ impl<S: Storage> Keeper<S> {
     /// Tells all servers that a command has replaced every other key with `keys`.
     async fn declare(&self, keys: Keys, overwritten: Option<Keys>) -> Result<(), StoreError> {
         let text = self.store.read_marker().await?;
-        let mut marker = text.as_deref().map(Marker::parse).unwrap_or_default();
+        let mut marker = text.as_deref().map_or_default(Marker::parse);
         if self.unites(&marker) {
             self.peers().inform(&mut marker);
             // This also ends the wait for a key that has not arrived.
@@ -384,5 +384,5 @@ impl<S: Storage> Keeper<S> {
 }
 
 fn parse_marker(text: &MarkerText) -> Marker {
-    text.iter().flatten().next().map(|text| Marker::parse(text)).unwrap_or_default()
+    text.iter().flatten().next().map_or_default(|text| Marker::parse(text))
 }

@@ -105,7 +105,7 @@ fn event(severity: Severity) -> impl Strategy<Value = Event> {
 }
 
 fn ids(text: Option<&String>) -> Vec<KeyId> {
-    text.and_then(|text| Keys::parse(text, &apex()).ok()).map(|keys| keys.ids()).unwrap_or_default()
+    text.and_then(|text| Keys::parse(text, &apex()).ok()).map_or_default(|keys| keys.ids())
 }
 
 impl Server {
@@ -114,7 +114,7 @@ impl Server {
     }
 
     fn keys(&self) -> Vec<KeyId> {
-        self.keeper.in_use().map(|keys| keys.ids()).unwrap_or_default()
+        self.keeper.in_use().map_or_default(|keys| keys.ids())
     }
 }
 

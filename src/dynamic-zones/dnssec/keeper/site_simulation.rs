@@ -453,7 +453,7 @@ impl World {
                 self.exchange(SITES);
             }
         }
-        let marker = host.borrow().marker.as_deref().map(Marker::parse).unwrap_or_default();
+        let marker = host.borrow().marker.as_deref().map_or_default(Marker::parse);
         assert!(!marker.retired.contains(&self.ds), "site {site} has retired the key of the DS");
     }
 

@@ -79,7 +79,7 @@ impl Host {
 
     /// As in Kubernetes, a missing object has no version.
     fn version(&self) -> String {
-        self.secret.as_ref().map(|_| self.version.to_string()).unwrap_or_default()
+        self.secret.as_ref().map_or_default(|_| self.version.to_string())
     }
 }
 

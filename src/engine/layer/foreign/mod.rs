@@ -217,7 +217,7 @@ impl<'a> Context<'a> {
     /// Returns the names that a DNSEndpoint will have once it is read, if it belongs to a tenant.
     pub(super) fn written_names(&self, key: &EndpointId) -> Vec<OwnerName> {
         let object = self.tenant_endpoint(key);
-        object.map(|object| ForeignEndpoints::default().insert(*self, key, object).to_vec()).unwrap_or_default()
+        object.map_or_default(|object| ForeignEndpoints::default().insert(*self, key, object).to_vec())
     }
 
     /// Whether the entry may be a TXT ownership record of external-dns. Users cannot fix findings about those.

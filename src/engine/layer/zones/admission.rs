@@ -99,7 +99,7 @@ impl Zones {
         for index in 0..self.list.len() {
             let zone = &self.list[index];
             let above = zone.apex.parent().and_then(|parent| self.zone_of(&parent));
-            let above = above.map(|above| self.list[above].admission.clone()).unwrap_or_default();
+            let above = above.map_or_default(|above| self.list[above].admission.clone());
             self.list[index].admission = if zone.domains.is_empty() {
                 above
             } else {

@@ -98,7 +98,7 @@ fn a_target_is_resolved_in_each_view(#[case] annotation: &str, #[case] expected:
 pub(super) fn in_each_view(files: &Files) -> Vec<String> {
     let [apex, host] = ["example.com", HOST].map(|name| OwnerName::parse(name).expect("a name"));
     let answers = files.engine.served().map(|view| {
-        let rrsets = view.wanted_name(&apex, &host).map(|name| name.rrsets).unwrap_or_default();
+        let rrsets = view.wanted_name(&apex, &host).map_or_default(|name| name.rrsets);
         let data = rrsets.iter().flat_map(|set| set.data().iter().map(|data| display_rdata(set.record_type, data)));
         data.collect::<Vec<_>>().join(" ")
     });

@@ -320,7 +320,7 @@ proptest! {
             files.put(&format!("members/ohio/{number}.yaml"), &text);
             matches[number] = choice >= 2;
             let used = [0, 2, 1].into_iter().find(|number| matches[*number]);
-            prop_assert_eq!(octets(&files), used.map(|number| format!("1{number}")).unwrap_or_default());
+            prop_assert_eq!(octets(&files), used.map_or_default(|number| format!("1{number}")));
             let is_ambiguous = matches.iter().filter(|one| **one).count() > 1;
             prop_assert_eq!(files.findings().contains("also has its selector"), is_ambiguous);
         }

@@ -53,7 +53,7 @@ fn global() -> OwnerName {
 impl Federation {
     fn rule_answers(&self) -> Vec<RuleAnswer> {
         let answers = self.engine.default_view().snapshot().steering().answers(&global());
-        answers.and_then(|answers| answers.by_rule).map(|by_rule| by_rule.answers.clone()).unwrap_or_default()
+        answers.and_then(|answers| answers.by_rule).map_or_default(|by_rule| by_rule.answers.clone())
     }
 
     /// The answers of each rule at the global name.

@@ -134,7 +134,7 @@ impl Evaluator<'_> {
         let reports = self.current_reports(rules.key, family).into_iter();
         let reports: Vec<_> = reports.filter_map(|report| within(report, client_rule)).collect();
         shared.served_elsewhere = reports.iter().flat_map(|report| serving_tiers(report, pools)).collect_btree();
-        let delays = published.map(|view| view.tiers_of(family).delays()).unwrap_or_default();
+        let delays = published.map_or_default(|view| view.tiers_of(family).delays());
         let failbacks = &self.traffic.failbacks;
         match failbacks.role {
             FailbackRole::Starting => {

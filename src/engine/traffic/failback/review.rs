@@ -55,7 +55,7 @@ impl Traffic {
         let is_known = |pool: &ClusterName| {
             policy.is_none_or(|policy| is_known_pool(facts, policy, pool)) || tiers.contains_key(pool)
         };
-        let copies = governing.map(|(object, _)| failover_of_copies(object)).unwrap_or_default();
+        let copies = governing.map_or_default(|(object, _)| failover_of_copies(object));
         let requests = copies.iter().filter_map(|copy| copy.pin.as_ref()).filter(|pin| is_known(&pin.cluster));
         let failover = records.failover();
         let is_manual_elsewhere = name.is_some_and(|name| failbacks.is_manual_elsewhere(name));
@@ -75,7 +75,7 @@ impl Traffic {
             tier_of: &tier_of,
             now: facts.now().unwrap_or(Timestamp(0)),
         };
-        let before = failbacks.of(workload).map(|state| state.pins.clone()).unwrap_or_default();
+        let before = failbacks.of(workload).map_or_default(|state| state.pins.clone());
         let mut pins = inputs.advance(&before);
         if facts.now().is_none() {
             pins.deadline = None;

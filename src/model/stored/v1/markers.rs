@@ -22,7 +22,7 @@ impl Routing {
     }
 
     fn from_marker(marker: &ForeignRrset) -> Self {
-        let properties = marker.targets.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone()));
+        let properties = marker.targets.as_chunks().0.iter().map(|[name, value]| (name.clone(), value.clone()));
         Self { set_identifier: marker.owner.clone(), properties: properties.collect_btree() }
     }
 }
@@ -43,7 +43,7 @@ pub(crate) fn unpack_endpoints(packed: &[ForeignRrset]) -> impl Iterator<Item = 
     iter::from_fn(move || {
         let rrset = entries.next()?;
         let marker = entries.next_if(|next| next.ttl == MARKER_TTL && next.record_type == MARKER_TYPE);
-        Some((rrset, marker.map(Routing::from_marker).unwrap_or_default()))
+        Some((rrset, marker.map_or_default(Routing::from_marker)))
     })
 }
 

@@ -359,7 +359,7 @@ impl PinInputs<'_> {
         let since = before.filter(|before| before.tier == failover.tier).map_or(self.now, |before| before.since);
         state.unpinned = Some(ServedSince { tier: failover.tier, since });
 
-        let detection = policy.health_check.as_ref().map(|check| check.detection_time()).unwrap_or_default();
+        let detection = policy.health_check.as_ref().map_or_default(|check| check.detection_time());
         let due = after(since, PIN_DELAY.max(detection.saturating_mul(2)));
         state.due = Some(due);
         if self.now < due {

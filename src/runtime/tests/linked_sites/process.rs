@@ -80,7 +80,7 @@ impl Process {
         let Values { join, domain, copies } = world.values[site];
         let setup = Setup {
             engine: mcdns_engine::Setup {
-                discovery: domain.map(|name| discovery(name, sources)).unwrap_or_default(),
+                discovery: domain.map_or_default(|name| discovery(name, sources)),
                 views: views::settings(world.has_views),
                 ..mcdns_engine::Setup::default()
             },

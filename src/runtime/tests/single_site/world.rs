@@ -98,7 +98,7 @@ impl World {
     pub(super) fn objects_in(&self, member: usize) -> impl Iterator<Item = Observation> {
         instances().filter(move |instance| instance.1 == member).flat_map(move |instance| {
             let address = self.services.get(&instance);
-            let load_balancer = address.map(|one| views::load_balancer(*one, self.has_views)).unwrap_or_default();
+            let load_balancer = address.map_or_default(|one| views::load_balancer(*one, self.has_views));
             let objects = site::service(MEMBERS[member], "shop", SERVICES[instance.0].0, load_balancer);
             if address.is_some() { objects } else { site::deleted(objects) }
         })

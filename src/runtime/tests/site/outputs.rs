@@ -52,7 +52,7 @@ impl Server {
     /// Returns the last octets of the IPv4 addresses that the zone has at a name.
     pub(crate) fn last_octets(&self, name: &OwnerName) -> Vec<u8> {
         let zone = self.state.engine().default_view().snapshot().zone(&apex()).unwrap();
-        let rrsets = zone.entry(name).map(|entry| entry.rrsets).unwrap_or_default();
+        let rrsets = zone.entry(name).map_or_default(|entry| entry.rrsets);
         let data = rrsets.iter().filter(|rrset| rrset.record_type == RecordType::A).flat_map(Rrset::data);
         data.map(|address| address[3]).collect()
     }

@@ -270,7 +270,7 @@ impl ParsedRequest {
                 _ => {}
             }
         }
-        query.opts = Some(opts).filter(|_| is_complete);
+        query.opts = is_complete.then_some(opts);
         query.signed = signatures == 1 && is_complete;
         query
     }

@@ -128,7 +128,7 @@ impl Members {
         pending: &mut Pending,
     ) {
         pending.inventory.unwatched.remove(name);
-        let mut recovered = self.retained.remove(name).map(|retained| retained.objects).unwrap_or_default();
+        let mut recovered = self.retained.remove(name).map_or_default(|retained| retained.objects);
         let out_of_scope = recovered.remove_if(|key, _| !spec.settings.covers(key));
         pending.observations.extend(out_of_scope.map(|(key, _)| (key, None)));
         if let Some(member) = self.watched.get(name) {

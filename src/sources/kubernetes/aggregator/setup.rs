@@ -66,7 +66,7 @@ impl Aggregator {
         let host =
             client.map(|client| HostSetup { client, karmada, resources: in_host, recovered: of_host, report_reader });
         let mut aggregator = Self {
-            host: host.map(|host| Host::start(host, &options, &context, &sender)).unwrap_or_default(),
+            host: host.map_or_default(|host| Host::start(host, &options, &context, &sender)),
             inventory,
             members: Members::new(context, inbox, of_members),
             health: HealthStatus::new(options.health),

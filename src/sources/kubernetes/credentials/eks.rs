@@ -68,7 +68,7 @@ pub(in crate::kubernetes) fn admit(
     let server = config.cluster_url.host().unwrap_or_default().to_ascii_lowercase();
     let endpoint = region_and_domain(&server);
     if !options.eks_servers.iter().any(|pattern| matches_pattern(&pattern.to_ascii_lowercase(), &server)) {
-        let pattern = endpoint.map(|(region, domain)| format!(" or `*.{region}{domain}`")).unwrap_or_default();
+        let pattern = endpoint.map_or_default(|(region, domain)| format!(" or `*.{region}{domain}`"));
         return Err(format!(
             "the server {server} may not receive an IAM token; add it{pattern} to sources.eks.servers"
         ));

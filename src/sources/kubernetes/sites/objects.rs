@@ -292,7 +292,7 @@ pub(super) fn heartbeats() -> Resource {
 }
 
 pub(super) fn parse_report(mut object: Value) -> SiteReportSpec {
-    SiteReportSpec::parse(object.get_mut("spec").map(Value::take).unwrap_or_default())
+    SiteReportSpec::parse(object.get_mut("spec").map_or_default(Value::take))
 }
 
 /// Parses a heartbeat Lease; `None` if it is invalid.

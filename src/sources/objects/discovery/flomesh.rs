@@ -118,7 +118,7 @@ fn export(input: &mut Input<'_>) -> Parsed {
     let object: Object<'_, Spec> = input.body.read("")?;
     let reason = |kind: &str, state: &str| {
         let message = object.condition(kind).and_then(|found| found.message.as_ref().and_then(optional_text));
-        let message = message.map(|message| format!(" ({})", shorten(&message))).unwrap_or_default();
+        let message = message.map_or_default(|message| format!(" ({})", shorten(&message)));
         format!("its condition {kind} is {state}{message}")
     };
     let rejection = (!object.is("Valid")).then(|| reason("Valid", "not True"));

@@ -131,7 +131,7 @@ fn write_all() -> (Files, Serial) {
         let (state, recovered, warnings) = StateDirectory::recover(path, HistoryLimits::default()).expect("it opens");
         assert_eq!(warnings, []);
         for number in 0..6 {
-            let content = Some(run * 10 + number).filter(|_| number != run);
+            let content = (number != run).then_some(run * 10 + number);
             state.record_objects(&[observation(&format!("object-{number}"), content)]);
             state.record_note(&format!("note-{}", number % 4), serde_json::json!({"run": run, "number": number}));
             recovered.history.record(change(u64::from(run * 10 + number)));

@@ -27,7 +27,7 @@ fn zone(lines: &str) -> (Option<ZoneContents>, Vec<String>) {
 fn held(zone: &ZoneContents, owner: &str) -> Vec<String> {
     let owner = OwnerName::parse(owner).expect("a name");
     let entry = zone.names().find(|(name, _)| *name == owner);
-    let rrsets = entry.map(|(_, entry)| entry.rrsets).unwrap_or_default();
+    let rrsets = entry.map_or_default(|(_, entry)| entry.rrsets);
     let show = |rrset: &Rrset| {
         let data = rrset.data().iter().map(|data| display_rdata(rrset.record_type, data)).collect::<Vec<_>>();
         format!("{} {} {}", rrset.ttl, rrset.record_type, data.join(", "))

@@ -23,7 +23,7 @@ pub(super) struct ByRule {
     pub(super) source: Arc<RuleAnswers>,
     table: Arc<RuleTable>,
     /// A single rule is inline, which saves its queries a cache miss.
-    answers: SmallVec<[RuleAnswer<EncodedName>; 1]>,
+    answers: SmallVec<RuleAnswer<EncodedName>, 1>,
     /// For the clients that no rule applies to.
     others: EncodedName,
     /// Whether every answer has A records, and whether every answer has AAAA records.
@@ -59,7 +59,7 @@ impl RuleTables {
 impl ByRule {
     pub(super) fn new(source: Arc<RuleAnswers>, others: EncodedName, tables: &mut RuleTables) -> Self {
         let answers = source.answers.iter().map(|answer| answer.map(|pools| EncodedName::general(Arc::clone(pools))));
-        let answers: SmallVec<_> = answers.collect();
+        let answers: SmallVec<_, _> = answers.collect();
         let is_always_answered = [RecordType::A, RecordType::AAAA].map(|record_type| {
             let has_type = |answer: &RuleAnswer<EncodedName>| match answer {
                 RuleAnswer::Pools { answers, .. } => answers.always_has(record_type),

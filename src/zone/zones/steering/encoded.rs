@@ -32,7 +32,7 @@ pub(super) struct EncodedName {
     pub(super) source: Arc<SteeredName>,
     pub(super) selection: Selection,
     /// Empty if `by_client` is set, so that queries for other names need not test `by_client`.
-    pub(super) stages: SmallVec<[EncodedStage; 1]>,
+    pub(super) stages: SmallVec<EncodedStage, 1>,
     pub(super) by_client: Option<Box<ByClient>>,
 }
 
@@ -78,7 +78,7 @@ pub struct EncodedPool {
     pub(super) hash: u64,
     pub(super) weight: u32,
     pub(super) locations: Arc<[HashedLocation]>,
-    pub(super) octets: SmallVec<[u8; 32]>,
+    pub(super) octets: SmallVec<u8, 32>,
 }
 
 impl EncodedName {
@@ -165,7 +165,7 @@ impl Candidates {
                 } else {
                     Arc::default()
                 },
-                octets: SmallVec::from_slice(&octets),
+                octets: SmallVec::from(&octets[..]),
             }
         };
         let mut all = Self::of(found.iter().map(encode).collect(), selection);
