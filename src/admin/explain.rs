@@ -7,7 +7,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, Ttl, display_rdata};
 use mcdns_engine::{Engine, Explanation, ServedView, TrafficExplanation};
 use mcdns_model::{
     ObjectRef, Timestamp, WorkloadRef,
-    check::{Finding, OneLine, hints},
+    check::{CommandFlags, Finding, Help, OneLine, hints},
     collections::StableSort as _,
 };
 use mcdns_runtime::{SourceId, State};
@@ -48,7 +48,8 @@ pub struct ExplainedName {
     pub publishers: Vec<Publication>,
     /// Up to 100 findings about the workload that has the name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<String>,
+    #[schema(value_type = Vec<String>)]
+    pub findings: Vec<Help>,
     // Without a view or a client in the request, the other fields explain the last view, and this one has the rest.
     /// The same for the views before the last, unless a view or a client was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -67,11 +68,20 @@ impl ExplainedName {
             let record = finding.subject.as_ref().and_then(ObjectRef::record);
             record.is_none_or(|record| record.host().is_none() || owners.contains(&record))
         };
-        let described = objects::describe_findings(engine, &workload, findings.filter(concerns_name));
-        self.findings = described.iter().map(|finding| finding.as_str().to_owned()).collect();
+        self.findings = objects::describe_findings(engine, &workload, findings.filter(concerns_name));
         let in_other_views = self.other_views.iter_mut().map(|other| &mut other.explanation);
         for explanation in in_other_views.chain([&mut self.explanation]) {
             explanation.hints.retain(|hint| !self.findings.contains(hint));
+        }
+    }
+
+    /// Adds the flags to the commands in its findings and hints.
+    pub(crate) fn add_flags(&mut self, flags: &CommandFlags) {
+        for help in self.findings.iter_mut().chain(&mut self.explanation.hints) {
+            *help = help.with_flags(flags);
+        }
+        for other in &mut self.other_views {
+            other.add_flags(flags);
         }
     }
 }
@@ -155,7 +165,7 @@ pub fn in_views(
 ) -> Result<ExplainedName> {
     let explain = |view: &ServedView<'_>| {
         let mut explained = explain(view);
-        explained.explanation.hints.extend(engine.inspect().view_hints(&explained.explanation.name));
+        explained.explanation.add_hints(engine.inspect().view_hints(&explained.explanation.name));
         explained
     };
     let mut explained = explain(&select_view(engine, view, client)?);
@@ -260,10 +270,10 @@ pub(crate) async fn explain(
         let snapshot = store.load();
         let served = views::served(&snapshot, views::name_of(engine).as_deref());
         let mut explained = add_answers(question, engine, served, state.clients(), knows_zones, explanation, findings);
-        explained.explanation.hints.extend(publishers::delegation_hints(runtime.publishing(), engine, &name));
+        explained.explanation.add_hints(publishers::delegation_hints(runtime.publishing(), engine, &name));
         if explained.answers.iter().any(|answered| answered.rcode == "SERVFAIL") {
             let hint = |part| format!("the name or its primary may come from {part}, which this server has not read");
-            explained.explanation.hints.extend(state.unread().map(hint));
+            explained.explanation.add_hints(state.unread().map(hint));
         }
         explained
     };

@@ -340,7 +340,7 @@ pub(crate) async fn detail(
         .view(move |state| {
             let engine = select_view(state.engine(), detail.view.as_deref(), None)?.for_client(state.clients(), client);
             let mut explanation = explain::at_server(state, &engine, &name);
-            explanation.hints.extend(state.engine().inspect().view_hints(&name));
+            explanation.add_hints(state.engine().inspect().view_hints(&name));
             detail.explanation = Some(explain::with_hints(&name, explanation, state.source_diagnostics()));
             detail.traffic = engine.explain_traffic(&name);
             detail.routing = engine.routing(&name);

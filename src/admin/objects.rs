@@ -252,7 +252,7 @@ impl ExplainedObject {
     pub fn add_hints(&self, explanation: &mut Explanation) {
         let ignored = self.clusters.iter().filter(|one| one.exists == Some(true) && !one.selected);
         let hints: Vec<_> =
-            ignored.map(|one| format!("{} in {} is not selected: {}", self.object, one.cluster, one.reason)).collect();
+            ignored.map(|one| help!("{} in {} is not selected: {}", &self.object, &one.cluster, &one.reason)).collect();
         let is_conclusive =
             !self.has_record_object && self.clusters.iter().all(|one| one.exists.is_some() && !one.selected);
         if is_conclusive && !hints.is_empty() && explanation.record.is_none() && explanation.zone.is_some() {

@@ -34,7 +34,7 @@ impl PlanReport<'_> {
     /// The report as Markdown.
     pub fn to_markdown(self) -> String {
         let mut out = to_markdown(self.plans);
-        let findings = self.findings.iter().map(Finding::one_line);
+        let findings = self.findings.iter().map(|finding| finding.one_line().as_str().to_owned());
         for (title, items) in [("Not planned", self.failed.to_vec()), ("Findings", findings.collect())] {
             if !items.is_empty() {
                 line(&mut out, &format!("## {title}\n"));

@@ -7,7 +7,7 @@ use std::iter::successors;
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Explanation, Inspector};
-use mcdns_model::{ObjectKey, RecordId, Resource, collections::StableSort as _, site::SiteRole};
+use mcdns_model::{ObjectKey, RecordId, Resource, collections::StableSort as _, help, site::SiteRole};
 
 use crate::{Sites, agent_limits};
 
@@ -27,18 +27,19 @@ impl Sites {
             if spec.is_some_and(|spec| may_affect(key, spec, &explanation, record.as_ref())) {
                 let kind = key.kind.as_str();
                 let name = key.namespaced_name();
-                explanation.hints.push(format!("{kind} {name}: {conflict}; {}", conflict.remedy()));
+                explanation.hints.push(help!("{kind} {name}: {conflict}; {}", conflict.remedy()));
             }
         }
         if let Some(policy) = record.as_ref().and_then(|record| inspector.traffic().governing_policy(record)) {
             let refused =
                 self.edits.findings().filter(|one| one.key().is_some_and(|key| key.namespaced_name() == *policy));
-            explanation
-                .hints
-                .extend(refused.map(|one| format!("an edit of TrafficPolicy {policy} is refused: {}", one.summary())));
+            explanation.add_hints(
+                refused
+                    .map(|one| help!("an edit of TrafficPolicy {policy} is refused: {}", one.summary_with_commands())),
+            );
         }
         if record.is_some() || explanation.zone.as_ref().is_some_and(|apex| *apex != explanation.name) {
-            explanation.hints.extend(self.limit_hints(&explanation.name, record.as_ref()));
+            explanation.add_hints(self.limit_hints(&explanation.name, record.as_ref()));
         }
         explanation
     }

@@ -52,7 +52,8 @@ fn held_objects_are_shown_survive_a_restart_and_are_released_for_good() {
     let (code, ready) = program.page("/readyz");
     assert!(code == 200 && ready.contains("\nheld: 12 ") && ready.contains(&checksum), "{ready}");
     let explained = run(&["explain", "n12.example.com", "--admin", &program.admin.to_string()]).expect_code(0);
-    assert!(explained.stdout.contains(&format!("mcdns release {checksum}")), "{}", explained.summary());
+    let command = format!("`mcdns release {checksum} --admin {}`", program.admin);
+    assert!(explained.stdout.contains(&command), "{}", explained.summary());
     assert!(release(&program, &["0123"]).expect_code(2).stderr.contains("`mcdns release` lists"));
     assert!(release(&program, &[&checksum]).expect_code(0).summary().contains("released 12 objects"));
     assert_eq!(program.dig("n12.example.com A").status, "NXDOMAIN");

@@ -185,8 +185,14 @@ pub(super) async fn name(
 /// Why a name has its answer.
 #[utoipa::path(get, path = "/explain", params(ExplainQuery),
     responses((status = OK, description = "As `mcdns explain -o json` prints it.", body = ExplainedName)))]
-pub(super) async fn explain(State(admin): Shared, Params(query): Params<ExplainQuery>) -> Result<Json<ExplainedName>> {
-    explain::explain(&admin, &query.name, query.record_type, query.client, query.view).await.map(Json)
+pub(super) async fn explain(
+    State(admin): Shared,
+    CallerFlags(flags): CallerFlags,
+    Params(query): Params<ExplainQuery>,
+) -> Result<Json<ExplainedName>> {
+    let mut explained = explain::explain(&admin, &query.name, query.record_type, query.client, query.view).await?;
+    explained.add_flags(&flags);
+    Ok(Json(explained))
 }
 
 #[derive(Deserialize, IntoParams)]

@@ -6,12 +6,14 @@ use maud::{Markup, html};
 use mcdns_engine::{
     ClusterExplanation, Explanation, LevelRouting, PoolSplit, RecordUsage, TrafficExplanation, WorkloadState,
 };
-use mcdns_model::{collections::StableSort as _, traffic::AddressVerdict};
+use mcdns_model::{check::CommandFlags, collections::StableSort as _, traffic::AddressVerdict};
 use mcdns_runtime::plural;
 use serde::Deserialize;
 
 use super::{
-    Query, View, charts, history, link, publishers,
+    Query, View, charts,
+    commands::advice,
+    history, link, publishers,
     widgets::{self, Tone, abridged, card, percent, table},
 };
 use crate::{
@@ -85,7 +87,7 @@ pub(super) async fn name(admin: Arc<Admin>, query: Query) -> Result<View> {
             }
         }
         (widgets::view_tabs(detail.views.iter().map(|one| &one.view), detail.view.as_deref(), "/ui/name", &query))
-        @if let Some(explanation) = &detail.explanation { (verdict(explanation)) }
+        @if let Some(explanation) = &detail.explanation { (verdict(explanation, &admin.console_flags())) }
         div.columns {
             @if detail.views.is_empty() { (card("Answer", &answers(&detail.answers, &title))) }
             @if !routing.shares.is_empty() { (card("Wanted and actual shares", &shares(routing.detailed_shares(), &unconfirmed))) }
@@ -130,7 +132,7 @@ fn publications(publications: &[Publication], view: Option<&str>) -> Markup {
     table(&["Publisher", "State", "Detail"], &rows)
 }
 
-fn verdict(explanation: &Explanation) -> Markup {
+fn verdict(explanation: &Explanation, flags: &CommandFlags) -> Markup {
     html! {
         section.card {
             p.verdict { (explanation.verdict) }
@@ -139,7 +141,7 @@ fn verdict(explanation: &Explanation) -> Markup {
                 details #conditions { summary { "Conditions" } ul { @for line in &record.conditions { li { (line) } } } }
             }
             @for loser in &explanation.losers { p.hint { (Tone::Warn.icon()) (loser) " also claims this name" } }
-            @for hint in &explanation.hints { p.hint { (Tone::Neutral.icon()) span { (hint) } } }
+            @for hint in &explanation.hints { p.hint { (Tone::Neutral.icon()) span { (advice(hint, flags)) } } }
         }
     }
 }

@@ -15,7 +15,7 @@ use mcdns_engine::{
 };
 use mcdns_model::{
     Timestamp,
-    check::{OneLine, with_help},
+    check::{Help, OneLine, with_help},
     traffic::{AddressVerdict, pool_label},
 };
 use mcdns_publish::delegation::Delegation;
@@ -62,8 +62,7 @@ pub(super) fn explain(
             for one in settings.publish.value.to.iter().filter(|one| views.reads(engine, &one.name)) {
                 let zones = one.delegate.iter();
                 explanation
-                    .hints
-                    .extend(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));
+                    .add_hints(zones.filter_map(|zone| Delegation::hint(engine, &one.name, zone, question.name)));
             }
             add_answers(question, engine, engine.snapshot(), &clients, knows_zones, explanation, &loaded.diagnostics)
         })?;
@@ -97,7 +96,7 @@ pub(super) fn explain(
                 })?
             }
         }
-        None => ask(&choice.local_first()?)?,
+        None => ask(&choice.with_flags(choice.local_first()?))?,
     };
     if let Some(notation) = arguments.output.notation() {
         output.print_data(notation, &explained)?;
@@ -152,12 +151,13 @@ fn render(explained: &ExplainedName, output: Output) -> String {
     let publishers =
         explained.publishers.iter().map(|one| format!("{}: {}; {}", one.publisher, one.state, one.message));
     let publishers: Vec<_> = publishers.map(|line| line.trim_end_matches("; ").to_owned()).collect();
+    let texts = |helps: &[Help]| helps.iter().map(|help| help.as_str().to_owned()).collect::<Vec<_>>();
     for (title, texts) in [
         ("Differences from the published zone", differences),
         ("Publishers", &publishers),
         ("Conflicting objects", &explanation.losers),
-        ("Findings", &explained.findings),
-        ("Hints", &explanation.hints),
+        ("Findings", &texts(&explained.findings)),
+        ("Hints", &texts(&explanation.hints)),
     ] {
         if !texts.is_empty() {
             lines.extend(heading(title));

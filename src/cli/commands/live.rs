@@ -156,7 +156,7 @@ pub(super) fn explain(
 ) -> Explanation {
     let mut explanation = sites.explain(view, view.explain_from_statuses(name, conditions));
     if explanation.record.is_none() && lacks_report(view.facts(), settings) {
-        explanation.hints.insert(0, format!("{UNREAD_MEMBERS}; {}", ask_replica().as_str()));
+        explanation.hints.insert(0, help!("{UNREAD_MEMBERS}; {}", ask_replica()));
     }
     explanation
 }

@@ -109,11 +109,11 @@ impl<'a> GuardReader<'a> {
             keys.push(cluster_key(cluster, namespace));
             keys.extend(workload.inputs_in(cluster));
         }
-        self.conditions_of(&keys)
+        self.conditions_of(&keys).into_iter().map(RecordCondition::from).collect()
     }
 
-    /// Conditions for the held Domains and DNSEndpoints that the answers at a name rely on.
-    pub(crate) fn held_conditions_at(&self, name: &OwnerName) -> Vec<RecordCondition> {
+    /// Describes, like conditions, the held Domains and DNSEndpoints that the answers at a name rely on.
+    pub(crate) fn held_hints_at(&self, name: &OwnerName) -> Vec<Help> {
         let relies_on = |key: &&ObjectKey| match self.facts.model().host_object(key).map(|object| &object.resource) {
             Some(Resource::Domain(fact)) => OwnerName::parse(&fact.domain).is_ok_and(|apex| name.is_at_or_below(&apex)),
             Some(Resource::DnsEndpoint(rrsets)) => {
@@ -122,27 +122,26 @@ impl<'a> GuardReader<'a> {
             _ => false,
         };
         let mut conditions = self.conditions_of(self.holds.of_host().filter(relies_on));
-        conditions.extend(self.describe_edits(|version| name.is_at_or_below(&version.zone)).map(condition));
+        conditions.extend(self.describe_edits(|version| name.is_at_or_below(&version.zone)).map(HeldCondition::new));
         conditions
+            .into_iter()
+            .map(|HeldCondition { reason, message }| help!("Held=True {reason}: {}", message))
+            .collect()
     }
 
     /// Describes the held edits of Domains that `is_wanted` selects, each with the way to release it.
-    fn describe_edits(&self, is_wanted: impl Fn(&DomainVersion) -> bool) -> impl Iterator<Item = String> {
+    fn describe_edits(&self, is_wanted: impl Fn(&DomainVersion) -> bool) -> impl Iterator<Item = Help> {
         let model = self.facts.model();
         let namespace = &self.facts.options().system_namespace;
         let wanted = self.holds.versions.iter().filter(move |held| is_wanted(&held.version));
         wanted.map(|held| {
-            format!(
-                "{}; {}",
-                held.message(namespace, model),
-                help(&held.checksum, Some(&held.key(namespace)), model).as_str()
-            )
+            help!("{}; {}", held.message(namespace, model), help(&held.checksum, Some(&held.key(namespace)), model))
         })
     }
 
     /// Returns one condition for each hold that contains any of these objects, and one for each object that is
     /// settling.
-    fn conditions_of<'k>(&self, keys: impl IntoIterator<Item = &'k ObjectKey>) -> Vec<RecordCondition> {
+    fn conditions_of<'k>(&self, keys: impl IntoIterator<Item = &'k ObjectKey>) -> Vec<HeldCondition> {
         let holds = &self.holds;
         let model = self.facts.model();
         let namespace = &self.facts.options().system_namespace;
@@ -151,11 +150,11 @@ impl<'a> GuardReader<'a> {
             let found = match holds.hold_of(key) {
                 Some(hold) if hold.reason != HoldReason::Carried => {
                     let help = help(&hold.checksum, holds.annotated(&key.scope, namespace, model).as_ref(), model);
-                    condition(format!("{}; {}", message(&group_of(key), hold), help.as_str()))
+                    HeldCondition::new(help!("{}; {}", message(&group_of(key), hold), help))
                 }
                 None if holds.is_settling(key) => {
                     let message = format!("{key} is deleted; it remains in effect until no more deletions follow");
-                    RecordCondition { reason: "Settling", ..condition(message) }
+                    HeldCondition { reason: "Settling", message: message.into() }
                 }
                 _ => continue,
             };
@@ -201,7 +200,8 @@ impl<'a> GuardReader<'a> {
         let deletions = in_host.map(|(group, hold)| {
             format!("{}; {}", message(group, hold), help(&hold.checksum, Some(domain), self.facts.model()).as_str())
         });
-        let edits: Vec<String> = self.describe_edits(|version| version.domain == domain.name).collect();
+        let edits = self.describe_edits(|version| version.domain == domain.name);
+        let edits: Vec<String> = edits.map(|edit| edit.as_str().to_owned()).collect();
         let all: Vec<String> = deletions.chain(edits.iter().cloned()).collect();
         let mut conditions = Vec::new();
         if !all.is_empty() {
@@ -284,6 +284,25 @@ fn help(checksum: &str, annotated: Option<&ObjectKey>, model: &Model) -> Help {
     help!("if that is intended: {}{}", annotate.unwrap_or_default(), command!("mcdns release {}", checksum))
 }
 
+/// The condition `Held`, while the command in its message is still a value.
+#[derive(PartialEq)]
+struct HeldCondition {
+    reason: &'static str,
+    message: Help,
+}
+
+impl HeldCondition {
+    fn new(message: Help) -> Self {
+        Self { reason: "ManyObjectsGone", message }
+    }
+}
+
+impl From<HeldCondition> for RecordCondition {
+    fn from(HeldCondition { reason, message }: HeldCondition) -> Self {
+        Self { condition_type: "Held", status: true, reason, message: message.as_str().to_owned() }
+    }
+}
+
 fn condition(message: String) -> RecordCondition {
-    RecordCondition { condition_type: "Held", status: true, reason: "ManyObjectsGone", message }
+    HeldCondition::new(message.into()).into()
 }

@@ -4,9 +4,9 @@
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ObjectRef, RecordId, Requester, WorkloadRef,
-    check::Finding,
+    check::{Finding, Help},
     discovery::{HOSTNAME_ANNOTATION, PUBLISH_LABEL, SourceKind},
-    stored,
+    help, stored,
 };
 
 use super::Inspector;
@@ -24,7 +24,7 @@ impl Inspector<'_> {
     }
 
     /// Returns hints for `explain` on what discovery knows about a name, in particular why it is not published.
-    pub(super) fn discovery_hints(&self, name: &OwnerName) -> Vec<String> {
+    pub(super) fn discovery_hints(&self, name: &OwnerName) -> Vec<Help> {
         let sources = &self.facts.discovery().options.sources;
         let text = name.to_string();
         if sources.is_empty() {
@@ -45,8 +45,9 @@ impl Inspector<'_> {
         };
         let mut findings: Vec<Finding> = self.facts.discovery().findings().filter(is_related).collect();
         findings.sort_by_cached_key(|finding| finding.key().map(stored::order));
-        let show = |one: &Finding| format!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary());
-        let mut hints: Vec<String> = findings.iter().map(show).take(MAX_HINTS).collect();
+        let show =
+            |one: &Finding| help!("{}: {}", one.object.as_deref().unwrap_or_default(), one.summary_with_commands());
+        let mut hints: Vec<Help> = findings.iter().map(show).take(MAX_HINTS).collect();
         if winner.is_some() || self.layer.is_reserved(name) || self.layer.endpoints_at(name).is_some() {
             return hints;
         }
@@ -69,12 +70,12 @@ impl Inspector<'_> {
             return hints;
         }
         let silent = mentions.iter().filter(|key| !findings.iter().any(|finding| finding.key() == Some(*key)));
-        hints.extend(silent.take(MAX_HINTS).map(|key| format!("{key} mentions {text}, but no source publishes it")));
+        hints.extend(silent.take(MAX_HINTS).map(|key| help!("{key} mentions {text}, but no source publishes it")));
         let ways: Vec<String> = sources.iter().filter_map(|source| requirement(*source, has_levels)).collect();
         if !ways.is_empty() && self.layer.zones().zone_of(name).is_some() && self.wildcard_over(name).is_none() {
-            hints.push(format!("the enabled sources would find this name in: {}", ways.join("; ")));
+            hints.push(help!("the enabled sources would find this name in: {}", ways.join("; ")));
             let unread = self.facts.clusters().states.iter().filter(|(_, state)| !state.observed).take(MAX_HINTS);
-            hints.extend(unread.map(|(cluster, _)| format!("the objects in cluster {cluster} have not been read")));
+            hints.extend(unread.map(|(cluster, _)| help!("the objects in cluster {cluster} have not been read")));
         }
         hints
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
-use mcdns_model::{RecordId, collections::SortedMap};
+use mcdns_model::{RecordId, check::Help, collections::SortedMap};
 use mcdns_zone::{AuthoritativeZone, Negative, Outcome, QueryName};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -37,7 +37,15 @@ pub struct Explanation {
     /// Other records that want the name, oldest first.
     pub losers: Vec<String>,
     /// What to look at next, where the name has no record.
-    pub hints: Vec<String>,
+    #[schema(value_type = Vec<String>)]
+    pub hints: Vec<Help>,
+}
+
+impl Explanation {
+    /// Appends hints.
+    pub fn add_hints(&mut self, hints: impl IntoIterator<Item = impl Into<Help>>) {
+        self.hints.extend(hints.into_iter().map(Into::into));
+    }
 }
 
 /// A record behind a name.
@@ -114,27 +122,28 @@ impl Inspector<'_> {
 
     fn explain_with(&self, name: &OwnerName, written: Option<&WrittenConditions>) -> Explanation {
         let mut explanation = self.explain_name(name, written);
-        explanation.hints.extend(self.layer.endpoint_hints(name));
-        explanation.hints.extend(self.cluster_set_hints(name));
-        explanation.hints.extend(self.layer.dynamic_hints(name));
-        explanation.hints.extend(self.view_hints(name));
+        explanation.add_hints(self.layer.endpoint_hints(name));
+        explanation.add_hints(self.cluster_set_hints(name));
+        explanation.add_hints(self.layer.dynamic_hints(name));
+        explanation.add_hints(self.view_hints(name));
         let workload = self.owner_of(name).and_then(|key| self.layer.model().workload(&key));
-        explanation.hints.extend(workload.into_iter().flat_map(|workload| self.layer.context().hop_hints(workload)));
-        explanation.hints.extend(self.owner_of(name).and_then(|record| {
+        explanation.add_hints(workload.into_iter().flat_map(|workload| self.layer.context().hop_hints(workload)));
+        explanation.add_hints(self.owner_of(name).and_then(|record| {
             Some(format!("{record} comes from site {}", self.facts.record_object(&record)?.site()?))
         }));
         let replaced = self.layer.context().replacement_findings(self.owner_of(name).as_ref());
-        explanation.hints.extend(replaced.into_iter().map(|one| one.message));
-        explanation.hints.extend(self.denial_hint(name));
-        explanation.hints.extend(self.layer.holder_hints(name));
+        explanation.add_hints(replaced.into_iter().map(|one| one.message));
+        explanation.add_hints(self.denial_hint(name));
+        explanation.add_hints(self.layer.holder_hints(name));
         let discovered = self.discovery_hints(name);
         // Discovery hints repeat some of the others and add help, so drop the shorter versions.
-        explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint)));
+        explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint.as_str())));
         explanation.hints.splice(0..0, discovered);
-        explanation.hints.extend(self.sharers(name).map(|key| format!("{key} shares this name")));
+        explanation.add_hints(self.sharers(name).map(|key| format!("{key} shares this name")));
         let shown = explanation.record.as_ref().map_or(&[][..], |record| &record.conditions);
-        let holds = self.guard.held_conditions_at(name).into_iter().map(|condition| condition.to_string());
-        explanation.hints.extend(holds.filter(|hold| !shown.contains(hold)));
+        let mut holds = self.guard.held_hints_at(name);
+        holds.retain(|hold| !shown.iter().any(|condition| condition == hold.as_str()));
+        explanation.add_hints(holds);
         explanation
     }
 
@@ -170,7 +179,7 @@ impl Inspector<'_> {
                 None if self.layer.zones().list.is_empty() => format!("{name} is not in any zone of this server"),
                 None => format!("{name} is not in any zone of this server, so queries for it are refused"),
             };
-            explanation.hints = if records.is_empty() { self.zones_hint() } else { records };
+            explanation.add_hints(if records.is_empty() { self.zones_hint() } else { records });
             explanation.record = winner.map(|winner| self.explain_record(name, winner.claimant(), written));
             return explanation;
         };
@@ -210,7 +219,7 @@ impl Inspector<'_> {
             explanation.verdict = format!("{name} comes from dynamic updates");
         } else if !self.exists(name) {
             explanation.verdict = format!("no record, static record or DNSEndpoint defines {name}");
-            explanation.hints = self.missing_hints(name);
+            explanation.add_hints(self.missing_hints(name));
         } else if let Some(wildcard) = self.wildcard_over(name) {
             // The name is explained by the wildcard.
             let over = self.explain_with(&wildcard, written);

@@ -49,7 +49,7 @@ fn the_explanation_of_a_name_without_a_zone_mentions_an_invalid_domain() {
     federation.load(vec![domain("wrong", "example_org")]);
     let hints = federation.engine.inspect().explain(&OwnerName::parse("www.example.org").expect("a name")).hints;
     assert_eq!(hints.len(), 2, "{hints:?}");
-    assert_eq!(hints[0], "zones here: example.com");
+    assert_eq!(&*hints[0], "zones here: example.com");
     let fault = "Domain kube-federation-system/wrong: `example_org` is not a valid zone name: ";
     assert!(hints[1].starts_with(fault), "{hints:?}");
 }

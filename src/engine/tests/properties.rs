@@ -263,7 +263,7 @@ fn results_with_traffic(engine: &Engine, now: Option<Timestamp>) -> BTreeSet<Str
         ["a.n.svc.clusterset.local", "b.n.svc.clusterset.local", "a.n.galactic.svc.example.com", "www.example.com"]
     {
         let mut explanation = engine.inspect().explain(&name.parse().expect("a name"));
-        all.extend(explanation.hints.drain(..).map(|hint| format!("{HINT} {name}: {hint}")));
+        all.extend(explanation.hints.drain(..).map(|hint| format!("{HINT} {name}: {hint:?}")));
         all.insert(format!("{explanation:?}"));
     }
     for (view, served) in engine.views().iter().zip(engine.served()) {

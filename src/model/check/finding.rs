@@ -244,9 +244,12 @@ impl Finding {
     }
 
     /// Renders it on one line, with its help.
-    pub fn one_line(&self) -> String {
-        let help = self.help.as_ref().map_or_else(String::new, |help| format!("; {}", OneLine(help)));
-        format!("{}{help}", Finding { help: None, ..self.clone() })
+    pub fn one_line(&self) -> Help {
+        let mut line = Help::from(Finding { help: None, ..self.clone() }.to_string());
+        if let Some(help) = &self.help {
+            line.push_clause(help);
+        }
+        line
     }
 
     /// Renders it like `Display`, but passes its severity and code through `paint`.
@@ -305,7 +308,7 @@ fn reason_text<S: Serializer>(reason: &Reason, serializer: S) -> Result<S::Ok, S
 /// These are the rejected objects whose name and namespace match the first two labels, such as `shop/web` for
 /// `web.shop.example.com`. If there are none and the name `is_missing`, the result lists all rejected objects that
 /// could define names, and all unreadable sources.
-pub fn hints<'d>(name: &OwnerName, is_missing: bool, findings: impl IntoIterator<Item = &'d Finding>) -> Vec<String> {
+pub fn hints<'d>(name: &OwnerName, is_missing: bool, findings: impl IntoIterator<Item = &'d Finding>) -> Vec<Help> {
     let label = |index| name.labels().nth(index).map_or_default(String::from_utf8_lossy);
     let namespace = label(1);
     let name = label(0);
@@ -398,13 +401,13 @@ mod tests {
         let syntax = "host/shop.yaml:3:1: error[syntax]: expected value";
         let domain = "host/shop.yaml:8: error[wrong-object]: Domain fed/galactic: is missing";
         let web = name("web.shop.galactic.svc.example.com");
-        assert_eq!(hints(&web, true, &findings), [record]);
-        assert_eq!(hints(&web, false, &findings), [record]);
+        assert_eq!(hints(&web, true, &findings), [record].map(Help::from));
+        assert_eq!(hints(&web, false, &findings), [record].map(Help::from));
         // It could be the dnsPrefix of the record.
-        assert_eq!(hints(&name("www.example.com"), true, &findings), [syntax, record, domain]);
+        assert_eq!(hints(&name("www.example.com"), true, &findings), [syntax, record, domain].map(Help::from));
         let cart = name("cart.shop.galactic.svc.example.com");
         let service = "host/shop.yaml:8: error[wrong-object]: Service shop/cart in ohio-1: is missing";
-        assert_eq!(hints(&cart, false, &findings), [service]);
-        assert_eq!(hints(&name("example.com"), false, &findings), Vec::<String>::new());
+        assert_eq!(hints(&cart, false, &findings), [service].map(Help::from));
+        assert_eq!(hints(&name("example.com"), false, &findings), Vec::<Help>::new());
     }
 }

@@ -429,7 +429,12 @@ fn explain_shows_the_superseded_copies_that_concern_a_name() {
         let mut sites = crate::Sites::default();
         sites.config = config;
         let hints = |name: &str| {
-            sites.explain(&engine.inspect(), engine.inspect().explain(&name.parse().unwrap())).hints.concat()
+            sites
+                .explain(&engine.inspect(), engine.inspect().explain(&name.parse().unwrap()))
+                .hints
+                .iter()
+                .map(|hint| &**hint)
+                .collect::<String>()
         };
         for words in ["IngressDNSRecord shop/web: the copy at site tokyo is in force", "at site ohio, edit or"] {
             assert!(hints("web.example.com").contains(words) && !hints("blog.example.com").contains(words));

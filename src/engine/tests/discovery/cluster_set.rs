@@ -192,7 +192,7 @@ fn the_imports_of_two_clusters_are_never_merged() {
     assert_eq!([OUTSIDE, PARIS].map(|client| query_from(&files, client, "web.shop.svc A")), ["10.42.0.1", "10.42.0.2"]);
     let explanation = files.engine.inspect().explain(&name("web.shop.svc.clusterset.local"));
     assert!(explanation.verdict.ends_with("comes from ServiceImport shop/web in ohio"), "{explanation:?}");
-    assert_eq!(explanation.hints, ["clients in paris get other records, from the ServiceImport there"]);
+    assert_eq!(explanation.hints, ["clients in paris get other records, from the ServiceImport there".into()]);
     let wanted = files
         .engine
         .default_view()
@@ -248,7 +248,7 @@ fn a_lost_or_cordoned_exporter_leaves_while_another_remains(#[case] kind: &str, 
     assert_eq!(answers(&files), ["10.98.0.1"; 2]);
     check(&files, &[(own, "10.97.0.1"), ("db.shop.svc SRV", srv), ("_pg._tcp.db.shop.svc SRV", srv)]);
     let hints = files.engine.inspect().explain(&name("db.shop.svc.clusterset.local")).hints;
-    assert!(hints.concat().contains("the exporter b is down"), "{hints:?}");
+    assert!(hints.iter().any(|hint| hint.contains("the exporter b is down")), "{hints:?}");
 
     cordon(&mut files, "c", true);
     assert_eq!(answers(&files), ["10.97.0.1"; 2]);

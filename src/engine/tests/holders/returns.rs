@@ -48,7 +48,15 @@ fn ttl(server: &Federation) -> u32 {
 }
 
 fn hints(server: &Federation) -> String {
-    server.engine.inspect().explain(&OwnerName::parse(WWW).expect("a name")).hints.join("\n")
+    server
+        .engine
+        .inspect()
+        .explain(&OwnerName::parse(WWW).expect("a name"))
+        .hints
+        .iter()
+        .map(|hint| &**hint)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn receive_report(server: &mut Federation, other: &Federation) {

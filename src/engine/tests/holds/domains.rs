@@ -72,8 +72,10 @@ fn held_names_follow_their_clusters_and_can_be_explained() {
     let (inspector, name) = (federation.engine.inspect(), format!("{PREFIX}.us.example.com").parse().unwrap());
     let explanation = inspector.explain(&name);
     assert_eq!(explanation.record.unwrap().role, "region level us");
-    assert!(explanation.hints.concat().contains("its zone is now exmaple.com"));
-    assert!(explanation.hints.concat().contains("still served, also for namespaces that the edit excludes"));
+    assert!(explanation.hints.iter().any(|hint| hint.contains("its zone is now exmaple.com")));
+    assert!(
+        explanation.hints.iter().any(|hint| hint.contains("still served, also for namespaces that the edit excludes"))
+    );
     assert_eq!(inspector.apex_of("galactic").unwrap().to_string(), "example.com", "it keeps the serial");
     let simulation = Simulator::new(&federation.engine).simulate(&Scenario::Cordon("c1".into(), true), Duration::ZERO);
     assert!(simulation.unwrap().names.iter().any(|one| one.name == name));

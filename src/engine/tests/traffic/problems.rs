@@ -125,7 +125,9 @@ fn only_a_load_balancer_that_never_had_an_address_is_pending() {
 #[test]
 fn explain_names_the_setting_that_denies_a_name() {
     let name = OwnerName::parse(&level("")).expect("a name");
-    let is_named = |states| in_state(None, states).engine.inspect().explain(&name).hints.concat().contains("is Deny");
+    let is_named = |states| {
+        in_state(None, states).engine.inspect().explain(&name).hints.iter().any(|hint| hint.contains("is Deny"))
+    };
     assert_eq!(["zero unready", "zero up"].map(is_named), [true, false]);
 }
 

@@ -219,7 +219,9 @@ fn a_server_reports_a_mistyped_limit_that_excludes_an_agent() {
                 .sites()
                 .explain(&state.engine().inspect(), state.engine().inspect().explain(&name(service)))
                 .hints
-                .concat()
+                .iter()
+                .map(|hint| &**hint)
+                .collect::<String>()
         };
         assert!(
             !world.sites[OHIO].server.has_finding(Reason::OutsideSite)
