@@ -56,14 +56,13 @@ impl<'a> ApiPath<'a> {
         Self { subresource, ..self }
     }
 
-    /// Returns the requests for its collection, and the rest of its path.
-    fn split(&self) -> Result<(kube::core::Request, String), ApiError> {
+    /// Returns the requests for its collection.
+    fn requests(&self) -> Result<kube::core::Request, ApiError> {
         if let Some(invalid) = [self.namespace, self.name].into_iter().find(|value| !is_segment(value)) {
             return Err(ApiError::Invalid { message: format!("{invalid:?} is not a valid object name") });
         }
         let collection = self.resource.path(Some(self.namespace).filter(|namespace| !namespace.is_empty()));
-        let separator = if self.subresource.is_empty() { "" } else { "/" };
-        Ok((kube::core::Request::new(collection), format!("{}{separator}{}", self.name, self.subresource)))
+        Ok(kube::core::Request::new(collection))
     }
 
     /// The resource as written in an RBAC rule.
@@ -197,28 +196,33 @@ impl Host {
 
 impl Verb<'_> {
     fn request(self, target: &ApiPath<'_>, body: Option<&Value>) -> Result<Request<Body>, ApiError> {
-        let (requests, name) = target.split()?;
+        let requests = target.requests()?;
+        let ApiPath { name, subresource, .. } = *target;
         let bytes = || body.map_or_default(Value::to_string).into_bytes();
         let field_manager = Some(MANAGER.to_owned());
         let post = PostParams { field_manager: field_manager.clone(), ..PostParams::default() };
         let apply = PatchParams::apply(MANAGER).force();
+        let patch = |params: &PatchParams, patch: Patch<Option<&Value>>| match subresource {
+            "" => requests.patch(name, params, &patch),
+            _ => requests.patch_subresource(subresource, name, params, &patch),
+        };
         let request = match self {
             Self::Get if name.is_empty() => requests.list(&ListParams::default()),
-            Self::Get => requests.get(&name, &GetParams::default()),
+            Self::Get if subresource.is_empty() => requests.get(name, &GetParams::default()),
+            Self::Get => requests.get_subresource(subresource, name),
             Self::List("") => requests.list(&ListParams::default().limit(PAGE)),
             Self::List(token) => requests.list(&ListParams::default().limit(PAGE).continue_token(token)),
-            Self::Create if target.subresource.is_empty() => requests.create(&post, bytes()),
-            Self::Create => requests.create_subresource(target.subresource, target.name, &post, bytes()),
-            Self::Update => requests.replace(&name, &post, bytes()),
-            Self::Apply => requests.patch(&name, &apply, &Patch::Apply(body)),
-            Self::DryRunApply => requests.patch(&name, &apply.dry_run(), &Patch::Apply(body)),
-            Self::Merge => {
-                requests.patch(&name, &PatchParams { field_manager, ..PatchParams::default() }, &Patch::Merge(body))
-            }
+            Self::Create if subresource.is_empty() => requests.create(&post, bytes()),
+            Self::Create => requests.create_subresource(subresource, name, &post, bytes()),
+            Self::Update if subresource.is_empty() => requests.replace(name, &post, bytes()),
+            Self::Update => requests.replace_subresource(subresource, name, &post, bytes()),
+            Self::Apply => patch(&apply, Patch::Apply(body)),
+            Self::DryRunApply => patch(&apply.dry_run(), Patch::Apply(body)),
+            Self::Merge => patch(&PatchParams { field_manager, ..PatchParams::default() }, Patch::Merge(body)),
             Self::Delete { uid, resource_version } => {
                 let preconditions =
                     Preconditions { uid: Some(uid.to_owned()), resource_version: Some(resource_version.to_owned()) };
-                requests.delete(&name, &DeleteParams::background().preconditions(preconditions))
+                requests.delete(name, &DeleteParams::background().preconditions(preconditions))
             }
         };
         let mut request = request.map_err(|error| ApiError::Invalid { message: error.to_string() })?;
@@ -253,7 +257,7 @@ mod tests {
     #[test]
     fn names_cannot_escape_their_path_segment() {
         for name in ["..", ".", "a/b", "a?b", "a#b", "a%2fb", "a b"] {
-            assert!(ApiPath::object(SECRETS, "fed", name).split().is_err(), "{name}");
+            assert!(ApiPath::object(SECRETS, "fed", name).requests().is_err(), "{name}");
         }
     }
 }

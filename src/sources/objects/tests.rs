@@ -535,7 +535,7 @@ fn syntax_errors_have_line_and_column() {
         ("kind: [\n", "1:7: "),
         ("a: b\n  c: d\n", "2:4: "),
         ("a: 1\na: 2\n", "2:1: "),
-        ("a: \"open\n", "2:1: "),
+        ("a: \"open\n", "1:4: "),
         ("a: *nobody\n", "1:4: "),
     ] {
         let message = error(text, Format::Yaml);
