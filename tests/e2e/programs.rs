@@ -44,16 +44,15 @@ pub fn faketime() -> PathBuf {
     found.unwrap_or_else(|| panic!("libfaketime is missing; `cargo xtask e2e` installs what the tests need"))
 }
 
-/// The program under test: what `MCDNS_E2E_PROGRAM` names, else the one beside the program that runs the tests.
+/// The program under test: what `MCDNS_E2E_PROGRAM` names, else the one of the build that has these tests.
 #[track_caller]
 pub fn mcdns() -> PathBuf {
     if let Some(program) = MCDNS.get().cloned().or_else(|| env::var_os("MCDNS_E2E_PROGRAM").map(PathBuf::from)) {
         return program;
     }
     let own = env::current_exe().expect("a program");
-    let program = own.parent().and_then(Path::parent).expect("a folder").join("mcdns");
-    assert!(program.is_file(), "{} is missing; `cargo xtask e2e` builds it", program.display());
-    program
+    let mut candidates = own.ancestors().map(|folder| folder.join("mcdns"));
+    candidates.find(|program| program.is_file()).expect("mcdns is missing; `cargo xtask e2e` builds it")
 }
 
 /// Another version of it: what `MCDNS_E2E_OTHER_VERSION` names, else the last release. Fails if that is the same binary.
