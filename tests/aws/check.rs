@@ -7,7 +7,6 @@ use std::{fs, panic::AssertUnwindSafe, process::ExitCode};
 
 use anyhow::{Context as _, Error, Result, anyhow, ensure};
 use clap::Parser;
-use features as _;
 use futures::FutureExt as _;
 use mcdns_route53::direct::DirectZone;
 use serde_json::{Map, Value, json};

@@ -81,7 +81,7 @@ impl ApiServer {
         let write = |file: &str, text: &str| fs::write(scratch.file(file), text).expect("a file that can be written");
         write("server.crt", &identity.certificate.pem());
         write("server.key", &identity.key.serialize_pem());
-        let signer = KeyPair::generate().expect("a key");
+        let signer = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         write("accounts.key", &signer.serialize_pem());
         write("accounts.pub", &signer.public_key_pem());
         write("tokens.csv", &format!("{ADMINISTRATOR},administrator,administrator,\"system:masters\"\n"));
