@@ -14,8 +14,11 @@ use mcdns_zone::Snapshot;
 
 const FEWEST_QUERIES: u32 = 2;
 const MOST_QUERIES: u32 = 4096;
+const SUBNETS: u32 = 1024;
 /// In percentage points. It is more than twelve standard deviations of the largest sample.
 const TOLERANCE: f64 = 10.0;
+
+type Question<'a> = (&'a OwnerName, RecordType);
 
 /// The percentage of each instance, by its index.
 pub(super) type Percents = BTreeMap<usize, f64>;
@@ -85,24 +88,37 @@ impl Resolver {
     pub(super) fn sample(
         &mut self,
         snapshot: &Snapshot,
-        (name, record_type): (&OwnerName, RecordType),
+        question: Question<'_>,
         client: Option<IpAddr>,
         agrees: impl Fn(&Sample) -> bool,
     ) -> Result<Sample, Sample> {
-        let header = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
-        let query = [&header, name.as_wire(), &record_type.0.to_be_bytes(), &[0, 1]].concat();
         let mut sample = Sample::default();
         while sample.queries < MOST_QUERIES {
             let address = client.unwrap_or_else(|| Ipv4Addr::from_bits(0x6440_0001 + (sample.queries << 8)).into());
-            let client = Client { address: (address, 53).into(), transport: Transport::Udp };
-            let Answer::Message(reply) = self.responder.respond(snapshot, &self.policy, &query, &client) else {
-                panic!("every query gets one message");
-            };
-            sample.add(&reply.octets[query.len()..], reply.octets[7].into());
+            self.ask(snapshot, question, address, &mut sample);
             if sample.queries >= FEWEST_QUERIES && agrees(&sample) {
                 return Ok(sample);
             }
         }
         Err(sample)
+    }
+
+    /// Queries once from each of many subnets, from that of `first` upwards.
+    pub(super) fn sample_subnets(&mut self, snapshot: &Snapshot, question: Question<'_>, first: Ipv4Addr) -> Sample {
+        let mut sample = Sample::default();
+        for subnet in 0..SUBNETS {
+            self.ask(snapshot, question, Ipv4Addr::from_bits(first.to_bits() + (subnet << 8)).into(), &mut sample);
+        }
+        sample
+    }
+
+    fn ask(&mut self, snapshot: &Snapshot, (name, record_type): Question<'_>, address: IpAddr, sample: &mut Sample) {
+        let header = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
+        let query = [&header, name.as_wire(), &record_type.0.to_be_bytes(), &[0, 1]].concat();
+        let client = Client { address: (address, 53).into(), transport: Transport::Udp };
+        let Answer::Message(reply) = self.responder.respond(snapshot, &self.policy, &query, &client) else {
+            panic!("every query gets one message");
+        };
+        sample.add(&reply.octets[query.len()..], reply.octets[7].into());
     }
 }

@@ -243,3 +243,12 @@ fn a_lost_cluster_strands_the_clients_that_its_cordon_would_leave_without_an_ans
         assert_eq!(lost.min(1), stranded);
     }
 }
+
+#[test]
+fn a_preview_counts_a_name_that_changes_for_only_some_subnets_of_a_rule() {
+    let spec = Spec { tiers: 2, has_weights: true, has_affinity: true, rule: Some(WhenDown::Leave), ..Spec::default() };
+    let instances = [Instance::new(A, 30), Instance::new(B, 30), Instance::new(C, 0)];
+    let mut judge = after(Steering::Policy(spec), &instances, &[Event::Act(Action::Drain, B), Event::Wait(110)]);
+    assert_eq!(judge.server.preview(Action::Undrain, B).names[0].name, judge.name());
+    judge.pass(Event::Preview(Action::Undrain, B)).unwrap();
+}

@@ -13,7 +13,7 @@ use mcdns_runtime::Input;
 
 use super::{
     answers::{Percents, Resolver, Sample},
-    model::{Action, CLUSTERS, Event, Workload},
+    model::{Action, CLUSTERS, Event, Spec, Workload},
     server::{START, Server},
 };
 use crate::{
@@ -22,7 +22,8 @@ use crate::{
     timeline::TimelineQuery,
 };
 
-pub(super) const OFFICE_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 1, 2, 3));
+const OFFICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 1, 2, 3);
+pub(super) const OFFICE_CLIENT: IpAddr = IpAddr::V4(OFFICE_ADDRESS);
 /// Longer than a grace period, a drain and a failback delay together.
 const SETTLING_SECONDS: i64 = 600;
 
@@ -321,14 +322,21 @@ impl Judge {
     /// Checks what `names` and `explain` say about every name of a workload. Returns the targets of each.
     fn check_names(&mut self, number: usize) -> Verdict<BTreeMap<OwnerName, Targets>> {
         let names = self.server.workloads[number].names();
-        let has_affinity = self.server.workloads[number].spec().has_affinity;
+        let Spec { has_affinity, rule, .. } = self.server.workloads[number].spec();
         let mut targets: Vec<Targets> = Vec::new();
         for (name, above) in &names {
             let of_others = self.check_name(number, name, None)?;
             // Only affinity makes a region or availability zone name depend on the client.
             let depends_on_client = above.is_none() || has_affinity;
-            let of_office =
+            let mut of_office =
                 depends_on_client.then(|| self.check_name(number, name, Some(OFFICE_CLIENT))).transpose()?;
+            // With affinity, one subnet does not show all targets of the clients of a rule.
+            if has_affinity && rule.is_some() && above.is_none() {
+                let snapshot = self.server.store.load();
+                for (record_type, sample) in of_office.iter_mut().flatten() {
+                    *sample = self.resolver.sample_subnets(&snapshot, (name, *record_type), OFFICE_ADDRESS);
+                }
+            }
             let mut own = Targets::new();
             for (client, samples) in
                 [(None, &of_others), (Some(OFFICE_CLIENT), of_office.as_ref().unwrap_or(&of_others))]
