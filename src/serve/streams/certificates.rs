@@ -169,7 +169,6 @@ impl CertificateFiles {
     }
 }
 
-#[expect(deprecated, reason = "ring is the one TLS backend, and has no post-quantum algorithms")]
 fn read(files: &CertificateFiles) -> Result<CertifiedKey, CertificateError> {
     let CertificateFiles { certificate, key } = files;
     let octets = octets(certificate)?;
@@ -184,7 +183,7 @@ fn read(files: &CertificateFiles) -> Result<CertifiedKey, CertificateError> {
         pem::Error::NoItemsFound => CertificateError::NoKey { file: key.clone() },
         source => CertificateError::Pem { file: key.clone(), source },
     })?;
-    let private = ring::default_provider()
+    let private = provider()
         .key_provider
         .load_private_key(private)
         .map_err(|source| CertificateError::Key { file: key.clone(), source })?;
