@@ -51,14 +51,8 @@ impl Inspector<'_> {
         if winner.is_some() || self.layer.is_reserved(name) || self.layer.endpoints_at(name).is_some() {
             return hints;
         }
-        let requests_name = |key: &RecordId| match &key.requester {
-            Requester::Workload { host: Some(host), .. } => **host == *text,
-            Requester::Workload { host: None, .. } => {
-                has_levels && *key.name.name == *service && *key.name.namespace == *namespace
-            }
-            Requester::Object(_) => false,
-        };
-        let refused: Vec<_> = self.layer.records().iter().filter(|(key, _)| requests_name(key)).collect();
+        let refused: Vec<_> =
+            self.layer.records().iter().filter(|(key, _)| self.is_refused_request(key, name)).collect();
         if !refused.is_empty() {
             hints.extend(
                 refused
@@ -78,6 +72,20 @@ impl Inspector<'_> {
             hints.extend(unread.map(|(cluster, _)| help!("the objects in cluster {cluster} have not been read")));
         }
         hints
+    }
+
+    /// Whether a discovered workload asks for `name`, which no record has. [`Self::discovery_hints`] then lists the
+    /// findings about it.
+    pub(super) fn is_refused_request(&self, key: &RecordId, name: &OwnerName) -> bool {
+        let has_label = |index, text: &str| name.labels().nth(index) == Some(text.as_bytes());
+        let requests_name = match &key.requester {
+            Requester::Workload { host: Some(host), .. } => **host == *name.to_string(),
+            Requester::Workload { host: None, .. } => {
+                has_label(0, &key.name.name) && has_label(1, &key.name.namespace) && has_label(3, "svc")
+            }
+            Requester::Object(_) => false,
+        };
+        requests_name && !self.facts.discovery().options.sources.is_empty() && !self.layer.is_reserved(name)
     }
 }
 

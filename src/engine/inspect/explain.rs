@@ -135,10 +135,7 @@ impl Inspector<'_> {
         explanation.add_hints(replaced.into_iter().map(|one| one.message));
         explanation.add_hints(self.denial_hint(name));
         explanation.add_hints(self.layer.holder_hints(name));
-        let discovered = self.discovery_hints(name);
-        // Discovery hints repeat some of the others and add help, so drop the shorter versions.
-        explanation.hints.retain(|hint| !discovered.iter().any(|other| other.starts_with(hint.as_str())));
-        explanation.hints.splice(0..0, discovered);
+        explanation.hints.splice(0..0, self.discovery_hints(name));
         explanation.add_hints(self.sharers(name).map(|key| format!("{key} shares this name")));
         let shown = explanation.record.as_ref().map_or(&[][..], |record| &record.conditions);
         let mut holds = self.guard.held_hints_at(name);

@@ -33,9 +33,7 @@ impl Inspector<'_> {
     /// Lists the findings about a record and the DNS names that it defines.
     fn record_hints(&self, key: &RecordId, state: &RecordState) -> Vec<String> {
         let causes = self.findings_of(state, false).into_iter().map(|finding| format!("{key}: {}", finding.message));
-        let levels = state.globals.iter().map(|global| format!("{key} defines {global} and its levels"));
-        let hosts = state.names_with_addresses().filter(|_| state.globals.is_empty());
-        causes.chain(levels).chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
+        causes.chain(defined_names(key, state)).collect()
     }
 
     /// Lists similar names that the user may have meant, and findings that may explain why `name` does not exist.
@@ -61,7 +59,11 @@ impl Inspector<'_> {
                 (.., true) => &mut hints[2],
                 _ => continue,
             };
-            hints.extend(self.record_hints(key, state));
+            if self.is_refused_request(key, name) {
+                hints.extend(defined_names(key, state));
+            } else {
+                hints.extend(self.record_hints(key, state));
+            }
         }
         if !hints[0].is_empty() {
             // The name may be a level that is missing because a cluster has no region or availability zone.
@@ -72,4 +74,11 @@ impl Inspector<'_> {
         }
         hints.into_iter().flatten().take(10).collect()
     }
+}
+
+/// Lists the DNS names that a record defines.
+fn defined_names(key: &RecordId, state: &RecordState) -> Vec<String> {
+    let levels = state.globals.iter().map(|global| format!("{key} defines {global} and its levels"));
+    let hosts = state.names_with_addresses().filter(|_| state.globals.is_empty());
+    levels.chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
 }
