@@ -91,6 +91,23 @@ fn a_job_in_the_readme_is_an_excerpt_of_its_tutorial(#[case] heading: &str, #[ca
     assert!(is_excerpt(&lines, &code_of(&read(Path::new(tutorial)))), "{tutorial} lacks these lines:\n{code}");
 }
 
+/// The end-to-end tests skip the build, so this test keeps its commands current.
+#[rstest]
+#[case("docs/tutorials/federation-zone.md")]
+#[case("docs/tutorials/route53.md")]
+#[case("docs/tutorials/lookup.md")]
+fn a_tutorial_builds_this_release_like_the_install_guide(#[case] tutorial: &str) {
+    let guide = code_of(&read(Path::new("docs/guides/install.md")));
+    let page = read(Path::new(tutorial));
+    let (preparation, _) = page.split_once("\n## 1.").expect("a first step");
+    let code = code_of(preparation);
+    assert!(code.contains(concat!("registry.example/mcdns:", env!("CARGO_PKG_VERSION"), " ")), "{code}");
+    // The guide gives Docker a further argument.
+    for part in code.lines().flat_map(|line| line.split(" --tag ")) {
+        assert!(guide.contains(part), "the install guide lacks {part}");
+    }
+}
+
 /// Returns the lines of the program that have a string, without comments and tests. Continued strings are joined.
 fn lines_with_strings() -> Vec<String> {
     let mut lines = Vec::new();

@@ -1,4 +1,5 @@
-//! Follows the four tutorials in `docs/tutorials` against a host and two separate members.
+//! Follows the three tutorials in `docs/tutorials`, with labels and with record objects, against a host and two
+//! separate members.
 //!
 //! The clusters have no kubelets or controllers, so the test supplies nodes, the mcdns pod, endpoints and load
 //! balancers. Every other object must come from the page.
@@ -35,16 +36,78 @@ const MEMBERS: [(usize, &str, &str); 2] = [(1, "us-east-2", "192.0.2"), (2, "ap-
 const DEPLOYMENT: Kind = Kind { group: "apis/apps/v1", plural: "deployments", namespaced: true };
 const IMAGE_WARNING: &str = "is not a published image";
 pub(crate) const CLEAN_UP: &str = "\n## Clean up\n";
-const SWITCH: &str = "\n## Switch from labels\n";
+const PUBLISH_GUIDE: &str = "../guides/publish.md";
+/// The arguments of kubectl that empty the application's namespace in the host cluster.
+const DELETE_IN_HOST: &str = "-n shop delete trafficpolicies,servicednsrecords,ingressdnsrecords --all";
 /// The reader's AWS account, which differs from those in the example policies.
 const ACCOUNT: &str = "777788889999";
 /// The page must take the partition from the answer of AWS.
 const ROLE: &str = "arn:aws-cn:iam::777788889999:role/mcdns-route53";
 const SOA: &str = "ns-1.awsdns-00.com. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400";
 
+/// The two ways in which a tutorial publishes its application.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Way {
+    Labels,
+    RecordObjects,
+}
+
+impl Way {
+    /// Returns this way's section of a tutorial.
+    fn section(self, page: &str) -> &str {
+        let heading = match self {
+            Self::Labels => "\n### With labels\n",
+            Self::RecordObjects => "\n### With record objects\n",
+        };
+        let (_, rest) = page.split_once(heading).expect("a section for each way");
+        rest.split_once("\n##").expect("a further section").0
+    }
+
+    /// Returns a tutorial without the build, which precedes its first step, and without the other way.
+    pub(crate) fn steps(self, page: &str) -> String {
+        let (other, other_label) = match self {
+            Self::Labels => (Self::RecordObjects, "kubefed.io/managed=true"),
+            Self::RecordObjects => (Self::Labels, "mcdns.io/publish=true"),
+        };
+        let (_, steps) = page.split_once("\n## 1.").expect("a first step");
+        let steps = steps.replacen(other.section(page), "", 1);
+        assert!(!steps.contains(other_label), "the names must come from one way only");
+        steps
+    }
+}
+
 #[test]
 fn the_federation_zone_is_served_and_delegated() {
-    let page = read("federation-zone.md");
+    serve_a_zone(Way::Labels);
+}
+
+#[test]
+fn the_federation_zone_is_served_from_record_objects() {
+    serve_a_zone(Way::RecordObjects);
+}
+
+#[test]
+fn route_53_gets_aliases_with_the_documented_permissions() {
+    publish_to_route_53(Way::Labels);
+}
+
+#[test]
+fn route_53_gets_aliases_from_record_objects() {
+    publish_to_route_53(Way::RecordObjects);
+}
+
+#[test]
+fn lookups_fall_back_and_work_through_a_stub_domain() {
+    look_up(Way::Labels);
+}
+
+#[test]
+fn lookups_work_with_a_record_object() {
+    look_up(Way::RecordObjects);
+}
+
+fn serve_a_zone(way: Way) {
+    let page = way.steps(&read("federation-zone.md"));
     let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
     let parent_zone = reader.world.folder("parent").join("com.zone");
     let head = "$TTL 60\ncom. SOA ns.com. hostmaster.com. 1 60 60 60 60\ncom. NS ns.com.\nns.com. A 127.0.0.1\n";
@@ -81,17 +144,25 @@ fn the_federation_zone_is_served_and_delegated() {
     reader.follow(fail_over);
     reader.follow(status);
 
-    reader.switch_to_record_objects("example.com");
-    reader.until_outputs(blocks(&read("records.md"), "console")[0]);
-    reader.follow(status);
+    let service_addresses = ["192.0.2.11", "198.51.100.11"];
+    reader.pod().until_data("hello.example.com", &service_addresses);
+    if way == Way::Labels {
+        reader.switch_to_record_objects("federation-zone.md");
+        reader.follow(status);
+        reader.pod().until_data("hello.example.com", &service_addresses);
+    }
+    reader.until_outputs(blocks(&read(PUBLISH_GUIDE), "console")[0]);
     check_notes(&reader.shell, &notes);
     reader.clean_up(clean_up);
 }
 
-#[test]
-fn route_53_gets_aliases_with_the_documented_permissions() {
+fn publish_to_route_53(way: Way) {
     // Helm would wait for a kubelet.
-    let page = read("route53.md").replace("values.yaml --wait", "values.yaml");
+    let mut page = way.steps(&read("route53.md")).replace("values.yaml --wait", "values.yaml");
+    if way == Way::RecordObjects {
+        // The page shows the plan for labels.
+        page = page.replace("# Service shop/web", "# ServiceDNSRecord shop/web");
+    }
     let balancer = |_: &str, region: &str, host: u8| format!("lb-{host}.{region}.elb.amazonaws.com");
     let mut reader = Reader::new(balancer);
     let route53 = Route53::start();
@@ -151,8 +222,10 @@ dig() {{ [ "$3" = @ns.test ] && echo "$2"; }}"#
     }
     reader.follow(status);
 
-    reader.switch_to_record_objects("fed.example.com");
-    reader.run(blocks(&read("records.md"), "sh").last().expect("a wait for the publisher"));
+    if way == Way::Labels {
+        reader.switch_to_record_objects("route53.md");
+    }
+    reader.run(&blocks(&read(PUBLISH_GUIDE), "sh")[0].replace("condition=Ready", "condition=Published.route53"));
     until_answers(&reader, query);
 
     let next = read("../providers/route53.md");
@@ -162,22 +235,19 @@ dig() {{ [ "$3" = @ns.test ] && echo "$2"; }}"#
         route53.records(&zone).iter().any(|set| matches!(set.routing, Some(Routing::Failover(_))))
     });
 
-    // The page cleans up names that come from labels.
-    reader.run(
-        "for member in ohio-1 tokyo-1; do
-          kubectl --context $member -n shop label service/web ingress/storefront mcdns.io/publish=true
-        done
-        kubectl --context host -n shop delete trafficpolicies,servicednsrecords,ingressdnsrecords --all",
-    );
+    if way == Way::Labels {
+        // Return to labels, so that the page cleans up names that come from them.
+        reader.follow(way.section(&page));
+        reader.run(&format!("kubectl --context host {DELETE_IN_HOST}"));
+    }
     // The stand-in for `aws` has not lowered the TTL of the SOA record.
     reader.clean_up(&clean_up.replace("cached for 60 s", "cached for 900 s"));
     let left = route53.records(&zone);
     assert!(left.iter().all(|set| set.kind == "NS" || set.kind == "SOA"), "Route 53 would not delete the zone");
 }
 
-#[test]
-fn lookups_fall_back_and_work_through_a_stub_domain() {
-    let page = read("lookup.md");
+fn look_up(way: Way) {
+    let page = way.steps(&read("lookup.md"));
     let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
     let (steps, check) = page.split_once("\n## 5.").expect("a fifth step");
     let (check, clean_up) = check.split_once(CLEAN_UP).expect("a section that cleans up");
@@ -194,18 +264,6 @@ fn lookups_fall_back_and_work_through_a_stub_domain() {
         Process::spawn_group(Command::new(tools::COREDNS.path()).arg("-conf").arg(corefile).stdout(Stdio::null()));
     dns::until_data(coredns, "web.shop.galactic.svc.fed.example.com", &["198.51.100.11"]);
     reader.follow(check);
-    reader.clean_up(clean_up);
-}
-
-#[test]
-fn record_objects_give_names_and_dns_endpoints() {
-    let page = read("records.md");
-    // The tests that start with labels run the last section.
-    let (steps, _) = page.split_once(SWITCH).expect("a section about labels");
-    assert!(!steps.contains("mcdns.io/publish=true"), "the names must come from the record objects");
-    let (steps, clean_up) = steps.split_once(CLEAN_UP).expect("a section that cleans up");
-    let mut reader = Reader::new(|network, _, host| format!("{network}.{host}"));
-    reader.follow(steps);
     reader.clean_up(clean_up);
 }
 
@@ -319,6 +377,7 @@ impl Reader {
     /// Follows a section that cleans up, and checks that no cluster keeps a CRD or a role of mcdns.
     fn clean_up(&mut self, section: &str) {
         // No controller empties a namespace here.
+        let section = section.replace("delete namespace shop --ignore-not-found", DELETE_IN_HOST);
         let section = section.replace("delete namespace shop", "-n shop delete deployments,services,ingresses --all");
         self.follow(&section.replace("delete namespace", "delete --wait=false namespace"));
         for context in ["host", "ohio-1", "tokyo-1"] {
@@ -327,13 +386,12 @@ impl Reader {
         }
     }
 
-    /// Replaces the labels with record objects in `zone`, as the last section of their tutorial describes.
-    fn switch_to_record_objects(&mut self, zone: &str) {
-        let page = read("records.md").replace("example.com", zone);
-        let (steps, switch) = page.split_once(SWITCH).expect("a section about labels");
-        let create = blocks(steps, "sh").into_iter().find(|block| block.contains("kind: ServiceDNSRecord"));
-        let [add_label, remove_label, _] = blocks(switch, "sh")[..] else { panic!("expected two labels and a wait") };
-        for script in [add_label, create.expect("the record objects"), remove_label] {
+    /// Replaces the labels with the record objects of a tutorial, as the guide to publishing describes.
+    fn switch_to_record_objects(&mut self, tutorial: &str) {
+        self.follow(Way::RecordObjects.section(&read(tutorial)));
+        let guide = read(PUBLISH_GUIDE);
+        let [wait, remove_label] = blocks(&guide, "sh")[..] else { panic!("expected a wait and a label") };
+        for script in [wait, remove_label] {
             self.run(script);
             self.reconcile();
         }

@@ -3,7 +3,7 @@
 use e2e::node::{Cluster, OHIO, TOKYO, Terminal, images::REPOSITORY, poll, with_clusters};
 
 use super::{NAME, PUBLISH, deploy_web, dig_target, read, until_served, until_two_replicas};
-use crate::tutorials::{CLEAN_UP, blocks, commands, has_lines, verdict_is_ok};
+use crate::tutorials::{CLEAN_UP, Way, blocks, commands, has_lines, verdict_is_ok};
 
 const LOOKUP: &str = "docs/tutorials/lookup.md";
 const LOOKUP_ZONE: &str = "fed.example.com";
@@ -26,7 +26,7 @@ fn the_readme_gives_a_name_that_a_pod_resolves() {
 fn the_lookup_tutorial_gives_a_name_that_a_pod_resolves() {
     with_clusters([OHIO, TOKYO], |[ohio, tokyo]| {
         let terminal = Terminal::new(&[("tokyo-1", &tokyo), ("ohio-1", &ohio), ("host", &ohio)]);
-        let page = read(LOOKUP);
+        let page = Way::Labels.steps(&read(LOOKUP));
         let (steps, check) = page.split_once("\n## 5.").expect("a fifth step");
         for block in steps.split("```").skip(1).step_by(2) {
             if let Some(script) = block.strip_prefix("sh\n") {
