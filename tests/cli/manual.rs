@@ -81,19 +81,78 @@ fn meaning(source: &str, reason: Reason) -> String {
     lines.join(" ")
 }
 
+/// The manual only names these reasons, because their comments add nothing to their names and their codes.
+const PLAIN_REASONS: &[Reason] = &[
+    Reason::InvalidDocument,
+    Reason::EmptyFile,
+    Reason::InvalidHostsEntry,
+    Reason::FileUnreadable,
+    Reason::DirectoryUnreadable,
+    Reason::HostsFileUnreadable,
+    Reason::ResourceForbidden,
+    Reason::InventoryUnreadable,
+    Reason::NacosUnreadable,
+    Reason::NacosServiceUnreadable,
+    Reason::ServerNotReady,
+    Reason::StateUnwritable,
+    Reason::TokenRenewalFailed,
+    Reason::PolicyTargetMissing,
+    Reason::DrainRecordMissing,
+    Reason::InvalidField,
+    Reason::MissingField,
+    Reason::UnknownField,
+    Reason::IneffectiveField,
+    Reason::UnknownKind,
+    Reason::NotAnObject,
+    Reason::NoSuchCluster,
+    Reason::NoSuchRegion,
+    Reason::UnusableTarget,
+    Reason::CheckFailing,
+    Reason::NameOutsideZones,
+    Reason::HostOutsideDomains,
+    Reason::NoUsableTarget,
+    Reason::NoExternalAddress,
+    Reason::GatewayNotProgrammed,
+    Reason::GatewayWithoutAddress,
+    Reason::NacosGroupEmpty,
+    Reason::InvalidEntry,
+    Reason::InvalidEntryTarget,
+    Reason::WebhookEndpointInvalid,
+    Reason::ZoneStoreDamaged,
+    Reason::ZoneStoreUnavailable,
+];
+
+/// Renders the section of a code that has reasons.
+fn reasons_section(source: &str, code: FindingCode, reasons: Vec<Reason>) -> String {
+    let (plain, described): (Vec<Reason>, Vec<Reason>) =
+        reasons.into_iter().partition(|reason| PLAIN_REASONS.contains(reason));
+    let mut parts = vec![format!("### `{}` ({})\n\n{}\n", code.as_str(), code.severity(), code.explanation())];
+    if !described.is_empty() {
+        let rows = described.iter().map(|reason| [reference::code([reason.as_str()]), meaning(source, *reason)]);
+        parts.push(reference::table(["Reason", "Meaning"], rows));
+    }
+    if !plain.is_empty() {
+        let label = if described.is_empty() { "Reasons" } else { "Further reasons" };
+        parts.push(format!("{label}: {}.\n", reference::code(plain.into_iter().map(Reason::as_str))));
+    }
+    parts.join("\n")
+}
+
 #[test]
 fn the_manual_lists_every_finding_code_and_reason() {
-    let mut codes = "| code | severity | means |\n|---|---|---|\n".to_owned();
-    for code in FindingCode::ALL {
-        writeln!(codes, "| `{}` | {} | {} |", code.as_str(), code.severity(), code.explanation()).expect("written");
-    }
     let source = read(&top().join("src/model/check/reason.rs"));
-    let reasons = FindingCode::ALL.iter().flat_map(|code| Reason::ALL.iter().filter(move |one| one.code() == *code));
-    let rows = reasons.map(|reason| {
-        [reference::code([reason.code().as_str()]), reference::code([reason.as_str()]), meaning(&source, *reason)]
-    });
-    let reasons = reference::table(["Code", "Reason", "Meaning"], rows);
-    assert_generated("findings.md", &[("findings", &codes), ("reasons", &reasons)]);
+    let mut rows = Vec::new();
+    let mut sections = Vec::new();
+    for &code in FindingCode::ALL {
+        let reasons: Vec<Reason> = Reason::ALL.iter().copied().filter(|reason| reason.code() == code).collect();
+        if reasons.is_empty() {
+            rows.push([reference::code([code.as_str()]), code.severity().to_string(), code.explanation().to_owned()]);
+        } else {
+            sections.push(reasons_section(&source, code, reasons));
+        }
+    }
+    let codes = reference::table(["Code", "Severity", "Meaning"], rows);
+    assert_generated("findings.md", &[("findings", &codes), ("reasons", &sections.join("\n"))]);
 }
 
 #[test]

@@ -58,8 +58,7 @@ finding_codes! {
     NextStart = "next-start", Info;
 
     // Files and objects.
-    /// A file or directory could not be read or exceeds a limit, or a state file is damaged, missing or of a newer
-    /// format.
+    /// A file, an API server or another source cannot be read or exceeds a limit, or mcdns cannot write its own data.
     Unreadable = "unreadable", Error;
     /// A file is empty, or is not valid YAML or JSON; its last good state, if there is one, stays in use.
     Syntax = "syntax", Error;
@@ -69,9 +68,9 @@ finding_codes! {
     WrongObject = "wrong-object", Error;
     /// An object has an unsupported API version and is ignored.
     UnknownVersion = "unknown-version", Error;
-    /// The same object is defined in two places; the first one is used.
+    /// An object or a cluster is defined in two places. Of two files, the first one is used.
     DuplicateObject = "duplicate-object", Warning;
-    /// A federation directory without any relevant object.
+    /// The server has no zone or no source of names, or a federation directory has no relevant object.
     EmptyFederation = "empty-federation", Warning;
     /// An object, file or folder is in a location where it is not read.
     Misplaced = "misplaced", Warning;
@@ -92,11 +91,11 @@ finding_codes! {
     MemberWithoutCluster = "member-without-cluster", Error;
     /// No data has been read from the member cluster of a KubeFedCluster.
     ClusterUnobserved = "cluster-unobserved", Error;
-    /// A cluster that is not Ready.
+    /// A cluster is not Ready.
     ClusterUnready = "cluster-unready", Warning;
     /// A cluster is cordoned and excluded from all DNS answers.
     ClusterCordoned = "cluster-cordoned", Info;
-    /// A cluster without a usable region or availability zone; the levels concerned are missing.
+    /// A cluster has no usable region or availability zone, so it has no names at that level.
     LocalityMissing = "locality-missing", Warning;
     /// A placement, TrafficPolicy or Drain names a cluster or region that does not exist.
     UnknownCluster = "unknown-cluster", Warning;
@@ -108,7 +107,7 @@ finding_codes! {
     DomainName = "domain-name", Error;
     /// Two Domains have the same `domain`. Discovered Services have names under both, and the older sets the name server.
     DomainShared = "domain-shared", Warning;
-    /// A `nameServer` that is neither a host name nor an address.
+    /// A `nameServer` is neither a host name nor an address, or the DNS Service does not match it.
     NameServer = "name-server", Error;
 
     // Records.
@@ -118,13 +117,13 @@ finding_codes! {
     TtlOutOfRange = "ttl-out-of-range", Error;
     /// A Domain does not let this namespace claim names in it.
     NamespaceNotAllowed = "namespace-not-allowed", Error;
-    /// Something with precedence owns this type at the DNS name, or one is a CNAME; or an older policy applies.
+    /// Something with precedence has this type or a CNAME at the name, or an older policy applies.
     NameTaken = "name-taken", Error;
     /// A name is not a host name, is too long, is not allowed at that position in the zone, or has too many addresses.
     NameLeftOut = "name-left-out", Error;
     /// A host name among the targets has no addresses.
     HostNameUnresolved = "host-name-unresolved", Error;
-    /// A target that is not a usable address or host name. As a warning: it fails its check, or cannot be probed.
+    /// A target or a cluster is left out of an answer, because it is unusable or has failed, or because of a pin.
     TargetLeftOut = "target-left-out", Error;
     /// Every cluster with targets is unready, or no address passes its check; the last known targets are served.
     AllDown = "all-down", Warning;
@@ -132,7 +131,7 @@ finding_codes! {
     PinNotStored = "pin-not-stored", Error;
     /// A name is outside all zones, so mcdns neither serves it nor publishes it to a provider.
     OutsideZones = "outside-zones", Warning;
-    /// A workload without any reachable target, or a drain that has nowhere to move a name to.
+    /// A workload lacks a reachable target, or a drain has nowhere to move a name to.
     NoTargets = "no-targets", Warning;
     /// An entry of a third-party DNSEndpoint, or one of its targets, cannot be served. As a warning or info: a likely
     /// mistake, or routing properties that the built-in server ignores or that keep the entry out of its answer.
@@ -184,7 +183,7 @@ finding_codes! {
     UnsignedCopy = "unsigned-copy", Warning;
 
     // Delegations.
-    /// A server of the parent zone that gives no usable answer; the others are still queried.
+    /// A server of the parent zone gives no usable answer, or has no delegation to mcdns.
     DelegationParent = "delegation-parent", Warning;
     /// No DS of the parent zone leads to a valid signature at a server of the zone; a warning if there is no DS.
     DelegationChain = "delegation-chain", Error;
