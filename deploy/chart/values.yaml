@@ -1,21 +1,20 @@
 # Default values. values.schema.json rejects unknown keys. `cargo xtask generate` copies the comments to the manual.
+# Secrets that you name here must be in the release namespace.
 
 # -- Replaces the chart name in object names.
 nameOverride: ""
 # -- Replaces the whole generated object name.
 fullnameOverride: ""
-# -- Labels added to the pods and to every object except CRDs and volume claims. They are never used in selectors and do
-# not override the chart's own labels.
+# -- Labels for the pods and every object except CRDs and volume claims. They change neither selectors nor the chart's
+# own labels.
 commonLabels: {}
 
 crds:
-  # -- Create the CRDs at installation. Set it to false if the cluster has any of them, from KubeFed or an earlier
-  # installation: Helm 4 would fail on a conflict or overwrite them.
+  # -- Create the CRDs. Set it to false if the cluster has any of them; see docs/guides/install.md.
   enabled: true
 
 image:
-  # -- Image repository. The default is not a published image: build deploy/image/Containerfile (amd64 and arm64), push
-  # it to your registry and set this value.
+  # -- Image repository. No image is published, so build your own; see docs/guides/install.md.
   repository: mcdns
   # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
@@ -23,10 +22,10 @@ image:
   digest: ""
   # -- IfNotPresent, Always or Never.
   pullPolicy: IfNotPresent
-  # -- Names of image pull Secrets in the release namespace.
+  # -- Names of image pull Secrets.
   pullSecrets: []
 
-# -- Number of pods. Every replica watches the clusters and answers queries; the leader writes their status.
+# -- Number of pods.
 replicas: 2
 
 # -- Namespace of Domains, KubeFedClusters and member Secrets. It must exist, or be the release namespace.
@@ -54,8 +53,7 @@ hostMember:
   name: ""
   # -- Write a Warning Event on each of the host cluster's Services, Ingresses and routes that has a finding.
   events: false
-  # -- An HTTP or HTTPS URL that a Pod in the host cluster answers. While this member is not Ready, the check decides
-  # whether it stays in the answers. See docs/guides/members.md.
+  # -- HTTP or HTTPS URL of this member's check. See docs/guides/members.md.
   check: ""
 
 # -- ServiceAccount tokens for members that trust the host cluster's issuer, each
@@ -77,12 +75,12 @@ site:
   copies: newest
 
 karmada:
-  # -- Secret in the release namespace whose `kubeconfig` key points to the Karmada API server. Enables that source.
+  # -- Secret whose `kubeconfig` key points to the Karmada API server. Enables that source.
   kubeconfigSecret: ""
 
 nacos:
-  # -- Secret in the release namespace whose `password` key is used by each entry of `settings.sources.nacos` that has a
-  # `username` and no `passwordFile`.
+  # -- Secret whose `password` key is used by each entry of `settings.sources.nacos` that has a `username` and no
+  # `passwordFile`.
   passwordSecret: ""
 
 report:
@@ -110,10 +108,10 @@ dnsEndpoints:
   # `--annotation-filter` of external-dns that requires a key hides them.
   groups: [multiclusterdns.kubefed.io]
 
-# Container ports. The Service uses the standard ports. Ports below 1024 use the sysctl
-# net.ipv4.ip_unprivileged_port_start, which the "restricted" profile allows, instead of a capability.
+# Container ports. The Service uses the standard ports. For ports below 1024, the chart sets the sysctl
+# net.ipv4.ip_unprivileged_port_start, which the "restricted" profile allows.
 ports:
-  # -- DNS over UDP and TCP. To change it later, upgrade with `--force` (see docs/guides/upgrade.md).
+  # -- DNS over UDP and TCP. To change it, follow docs/guides/upgrade.md.
   dns: 5300
   # -- DNS over TLS.
   tls: 8530
@@ -126,17 +124,16 @@ ports:
   # -- Probe results for peers. Opened only with probes.tlsSecret.
   peers: 8444
 
-# Access to the web console and the API on the admin port. /healthz, /readyz and /metrics never need a token or TLS.
-# See docs/guides/console.md and docs/reference/api.md.
+# Access to the web console and the API. See docs/guides/console.md and docs/reference/api.md.
 admin:
   # -- Requests that must come from loopback or carry a token: `actions`, or `all` to include reads. Empty means
-  # `all`, but `actions` with rbac.viewers or `trustLoopback: false`, where commands could not read without a token.
+  # `all`, but `actions` with rbac.viewers or `trustLoopback: false`.
   authenticate: ""
   # -- Accept requests from loopback (`kubectl exec`, `kubectl port-forward`) without a token. Set it to false if a
   # proxy forwards other clients' requests to a loopback address.
   trustLoopback: true
-  # -- Secret of type kubernetes.io/tls in the release namespace. Adds TLS to the admin port; other machines can then use
-  # plain HTTP only for /healthz, /readyz and /metrics. A renewed certificate is loaded without a restart.
+  # -- Secret of type kubernetes.io/tls. Adds TLS to the admin port; other machines can then use plain HTTP only for
+  # /healthz, /readyz and /metrics.
   tlsSecret: ""
   # -- Let the pods patch KubeFedClusters and write Drains, so that a cordon or drain from the console or API reaches all
   # replicas. If false, only actions at a single replica work. Host-only servers never get these permissions.
@@ -149,8 +146,8 @@ listenAddresses: ["0.0.0.0", "::"]
 advertise: []
 
 encrypted:
-  # -- Secret of type kubernetes.io/tls in the release namespace. Enables DNS over TLS, QUIC and HTTPS. To add it later,
-  # upgrade with `--force` (see docs/guides/upgrade.md).
+  # -- Secret of type kubernetes.io/tls. Enables DNS over TLS, QUIC and HTTPS. To add it later, follow
+  # docs/guides/upgrade.md.
   secretName: ""
   # -- DNS over TLS (RFC 7858) on 853/tcp.
   dot: true
@@ -173,8 +170,8 @@ clients:
     # -- Path of the database within that volume.
     file: GeoLite2-City.mmdb
 
-# Health checks of TrafficPolicies, and the exchange of their results with servers elsewhere. See docs/reference/health-checks.md
-# and examples/traffic.yaml. All Secrets are in the release namespace.
+# Health checks, and the exchange of their results with peers. See docs/reference/health-checks.md and
+# examples/traffic.yaml.
 probes:
   # -- The only networks that are probed. Empty allows all.
   allowedNetworks: []
@@ -186,18 +183,19 @@ probes:
   peers: []
   # -- Secret whose `token` key has the token that all peers share. Required with peers or tlsSecret.
   tokenSecret: ""
-  # -- Secret of type kubernetes.io/tls. Opens the port and creates the Service at which peers read this release.
+  # -- Secret of type kubernetes.io/tls. Opens the port for peers and creates their Service.
   tlsSecret: ""
   # -- Secret whose `ca.crt` key verifies the peers. Empty uses the system's roots.
   caSecret: ""
+  # The Service at which peers read this release.
   service:
-    # -- Type of the Service for peers: LoadBalancer, NodePort or ClusterIP.
+    # -- LoadBalancer, NodePort or ClusterIP.
     type: LoadBalancer
-    # -- Port of the Service for peers.
+    # -- Service port.
     port: 8443
-    # -- Annotations of the Service for peers.
+    # -- Service annotations.
     annotations: {}
-    # -- Load balancer implementation of the Service for peers. Immutable.
+    # -- Load balancer implementation. Immutable.
     loadBalancerClass: ""
     # -- The networks of the peers, if the load balancer supports filtering.
     loadBalancerSourceRanges: []
@@ -215,7 +213,7 @@ settings: {}
 
 # -- Pass the settings in a pod annotation, so that an upgrade cannot change those of older pods. If false, or if the
 # settings exceed 64 KiB, each pod copies the ConfigMap when it starts. Settings with a secret always come from a Secret,
-# and the ConfigMap then hides that secret. See docs/guides/upgrade.md.
+# and the ConfigMap then hides that secret.
 settingsInAnnotation: true
 
 service:
@@ -230,13 +228,14 @@ service:
   # -- Client networks to allow, if the load balancer supports filtering.
   loadBalancerSourceRanges: []
   # -- Move the TCP ports to a second Service, NAME-tcp, for load balancers that cannot mix protocols. The annotations
-  # must give both the same address. `clusterIP` then answers only UDP. To change it later, upgrade with `--force`.
+  # must give both the same address. `clusterIP` then answers only UDP. To change it, follow
+  # docs/guides/upgrade.md.
   separateTcp: false
   # -- Fixed cluster IP, for use in CoreDNS and NodeLocal DNS stub domains.
   clusterIP: ""
   # -- SingleStack, PreferDualStack or RequireDualStack. Empty uses the cluster default.
   ipFamilyPolicy: ""
-  # -- Node ports; null lets Kubernetes choose. To change them later, upgrade with `--force`.
+  # -- Node ports; null lets Kubernetes choose. To change them, follow docs/guides/upgrade.md.
   nodePorts: {dnsUdp: null, dnsTcp: null}
 
 state:
@@ -275,8 +274,7 @@ podDisruptionBudget:
 networkPolicy:
   # -- Create a NetworkPolicy that allows DNS and the peer port from anywhere, and the admin port from `adminFrom`.
   enabled: true
-  # -- Peers (NetworkPolicyPeer) that may reach the admin port. An empty list allows only kubelet probes. Actions
-  # also need loopback or a token; see `admin`.
+  # -- Peers (NetworkPolicyPeer) that may reach the admin port. An empty list allows only kubelet probes.
   adminFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   # -- Egress rules (NetworkPolicyEgressRule). Empty allows all egress, because member API servers can be anywhere.
@@ -312,8 +310,8 @@ drainSeconds: 10
 # -- Seconds before a terminating pod is killed. Allow at least drainSeconds + 15.
 terminationGracePeriodSeconds: 40
 
-# -- PriorityClass. Use system-cluster-critical if other workloads depend on this DNS server. On GKE, that class needs a
-# ResourceQuota; see docs/guides/install.md.
+# -- PriorityClass. Use system-cluster-critical if other workloads depend on this DNS server. On GKE, see
+# docs/guides/install.md.
 priorityClassName: ""
 # -- Node selector of the pods.
 nodeSelector: {kubernetes.io/os: linux}

@@ -14,13 +14,29 @@ use super::yaml;
 pub(super) const PAGE: &str = "docs/reference/chart-values.md";
 const VALUES: &str = "deploy/chart/values.yaml";
 
+/// These values only set the setting of the same name, so their rows link to it instead of repeating its description.
+const SETTINGS: &[&str] = &[
+    "admin.trustLoopback",
+    "clients.networks",
+    "clients.regions",
+    "dnsEndpoints.groups",
+    "log.format",
+    "log.level",
+    "probes.allowedNetworks",
+    "probes.allowedPorts",
+    "probes.peers",
+    "site.copies",
+    "site.join",
+];
+
 const HEADER: &str = "\
 # Chart values
 
 <!-- Generated from deploy/chart/values.yaml by `cargo xtask generate`; edits are overwritten. -->
 
 Pass these values when you [install the chart](../guides/install.md#helm). Helm rejects unknown keys. The
-[examples](../../deploy/chart/examples) combine them for common installations.
+[examples](../../deploy/chart/examples) combine them for common installations. Secrets that you name here must be in the
+release namespace.
 
 | Value | Default | Meaning |
 |---|---|---|
@@ -54,8 +70,8 @@ fn rows(text: &str) -> Result<String> {
         let meaning = description.strip_prefix("-- ");
         is_in_value = meaning.is_some();
         if let Some(meaning) = meaning {
-            // The spaces let a long default wrap.
-            let default = yaml::sorted(default).to_string().replace("\":", "\": ").replace(",\"", ", \"");
+            let default = spaced_json(&yaml::sorted(default));
+            let meaning = if SETTINGS.contains(&name.as_str()) { "See [Settings](settings.md#keys)." } else { meaning };
             writeln!(table, "| `{name}` | `{default}` | {meaning} |")?;
         } else {
             let is_group = content.ends_with(':') && default.is_object();
@@ -66,6 +82,18 @@ fn rows(text: &str) -> Result<String> {
         }
     }
     Ok(table)
+}
+
+/// Writes JSON with a space after each separator, so that a long default can wrap.
+fn spaced_json(value: &Value) -> String {
+    match value {
+        Value::Array(items) => format!("[{}]", items.iter().map(spaced_json).collect::<Vec<_>>().join(", ")),
+        Value::Object(map) => {
+            let entries: Vec<_> = map.iter().map(|(key, value)| format!("\"{key}\": {}", spaced_json(value))).collect();
+            format!("{{{}}}", entries.join(", "))
+        }
+        plain => plain.to_string(),
+    }
 }
 
 /// Escapes a word for a table cell, or turns it into a link if it is the path of a manual page.
@@ -91,7 +119,7 @@ group:
   # -- Two
   # lines.
   list:
-    - {b: 1, a: x}
+    - {b: 1, a: '::'}
   inner:
     # -- On|off.
     flag: true
@@ -99,7 +127,7 @@ group:
 user: null
 ";
         let expected = r#"| `group` | | A group (see [guides/install.md](../guides/install.md)). |
-| `group.list` | `[{"a": "x", "b": 1}]` | Two lines. |
+| `group.list` | `[{"a": "::", "b": 1}]` | Two lines. |
 | `group.inner.flag` | `true` | On\|off. |
 | `user` | `null` | Last. |
 "#;
