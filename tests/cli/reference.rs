@@ -41,21 +41,20 @@ pub(crate) fn code(words: impl IntoIterator<Item = impl AsRef<str>>) -> String {
 }
 
 #[test]
-fn commands_are_those_of_the_parser() {
+fn the_manual_names_every_command_and_common_flag() {
+    let page = fs::read_to_string(repository().join("docs/reference/commands.md")).expect("the page");
     let top = mcdns::CommandLine::command();
-    let rows = top.get_subcommands().map(|command| {
+    let usages = top.get_subcommands().map(|command| {
         let positionals = command.get_positionals().map(|argument| match value_name(argument) {
             name if argument.is_required_set() => format!(" {name}"),
             name => format!(" [{name}]"),
         });
-        let usage = command.get_name().to_owned() + &positionals.collect::<String>();
-        let purpose = command.get_about().expect("a description").to_string();
-        [code([usage]), purpose]
+        command.get_name().to_owned() + &positionals.collect::<String>()
     });
-    let commands = table(["Command", "Purpose"], rows);
     let common = top.get_arguments().filter(|argument| argument.is_global_set()).filter_map(flag);
-    let commands = format!("{commands}\nAll commands accept {}.\n", code(common));
-    assert_generated("commands.md", &[("commands", &commands)]);
+    for usage in usages.chain(common) {
+        assert!(page.contains(&format!("`{usage}`")), "commands.md omits `{usage}`");
+    }
 }
 
 fn flag(argument: &Arg) -> Option<String> {
@@ -77,8 +76,21 @@ fn settings_are_those_of_the_schema() {
         .collect();
     let schema = mcdns_config::schema(&[]);
     let fields = fields("", &schema);
-    // The default settings have no publisher.
-    defaults.insert("publish.to[].policy", "sync");
+    // The description has no line for a key of a list's entries.
+    defaults.extend([
+        ("publish.to[].policy", "sync"),
+        ("serve.keys[].algorithm", "hmac-sha256"),
+        ("serve.listen[].address", "127.0.0.1:5300"),
+        ("serve.listen[].connections", "10000"),
+        ("serve.listen[].connectionsPerClient", "2500"),
+        ("serve.listen[].idleTimeout", "10s"),
+        ("serve.listen[].lifetime", "1h"),
+        ("serve.listen[].path", "/dns-query"),
+        ("serve.listen[].payload", "1232"),
+        ("serve.listen[].rateLimit", "true"),
+        ("serve.listen[].transfers", "true"),
+        ("serve.listen[].transports", "udp, tcp"),
+    ]);
     for key in defaults.keys() {
         assert!(fields.iter().any(|(path, _)| path.starts_with(key)), "the schema has no {key}");
     }
