@@ -5,13 +5,21 @@ use super::{
     *,
 };
 
-const ACTIONS: [Action; 6] = [Deny, Transfer, AssignSerials, Publish, AddTargets, Delete];
+/// Each action with the first words of its row in the manual.
+const ACTIONS: [(Action, &str); 6] = [
+    (Deny, "Deny"),
+    (Transfer, "Transfer"),
+    (AssignSerials, "Assign"),
+    (Publish, "Start the publishers"),
+    (AddTargets, "Change a published name"),
+    (Delete, "Delete"),
+];
 
 fn apex() -> OwnerName {
     OwnerName::parse("example.com").unwrap()
 }
 
-/// One gap of each kind, in the order of the manual.
+/// One gap of each kind, with its name in the manual.
 fn all() -> Vec<(&'static str, Gap)> {
     vec![
         ("Upstream", Gap::Upstream("member ohio".into())),
@@ -37,36 +45,34 @@ fn all() -> Vec<(&'static str, Gap)> {
     ]
 }
 
-/// The rows of the manual's table: the name, the cell for readiness, and the cells for [`ACTIONS`].
-fn table() -> Vec<(&'static str, &'static str, Vec<&'static str>)> {
+/// The gaps in the row of the manual's table that begins with these words.
+fn row(first_words: &str) -> Vec<&'static str> {
     let manual = include_str!("../../../docs/internals/unknown-is-not-absent.md");
-    let row = |line: &'static str| {
-        let cells: Vec<_> = line.split('|').map(str::trim).collect();
-        (cells[1].trim_matches('`'), cells[3], cells[4..4 + ACTIONS.len()].to_vec())
-    };
-    manual.lines().filter(|line| line.starts_with("| `")).map(row).collect()
+    let line = manual.lines().find(|line| line.starts_with(&format!("| {first_words}"))).unwrap();
+    let names: Vec<_> = line.split('|').nth(2).unwrap().split('`').skip(1).step_by(2).collect();
+    let all = all();
+    assert!(names.iter().all(|name| all.iter().any(|(known, _)| known == name)), "unknown gap in {line}");
+    names
 }
 
 #[test]
 fn every_set_of_gaps_allows_what_the_manual_says() {
-    let (all, table) = (all(), table());
-    assert!(table.iter().map(|row| row.0).eq(all.iter().map(|(name, _)| *name)), "the table has other rows");
+    let all = all();
+    let unready = row("Pass the readiness check");
+    let unready_if_new = row("Pass that check");
+    let zonal = row("Do one of the last three");
+    let actions = ACTIONS.map(|(action, first_words)| (action, row(first_words)));
     for set in scale::sample(0..1_u32 << all.len()) {
         let chosen = (0..all.len()).filter(|index| set & (1 << index) != 0);
-        let (gaps, rows): (Vec<_>, Vec<_>) = chosen.map(|index| (&all[index].1, &table[index])).unzip();
+        let (names, gaps): (Vec<&str>, Vec<&Gap>) = chosen.map(|index| (all[index].0, &all[index].1)).unzip();
+        let has_any = |listed: &[&'static str]| listed.iter().any(|name| names.contains(name));
         let permissions = Permissions::of(gaps.iter().copied());
         let is_new = gaps.contains(&&Gap::SavedState);
-        let is_unready = rows.iter().any(|row| row.1 == "no" || row.1 == "with saved state" && is_new);
+        let is_unready = has_any(&unready) || is_new && has_any(&unready_if_new);
         assert_eq!(permissions.readiness != Readiness::Ready, is_unready, "{gaps:?}");
-        for (column, action) in ACTIONS.into_iter().enumerate() {
-            let says = |text| rows.iter().any(|row| row.2[column] == text);
-            let is_zonal =
-                matches!(action, Deny | Transfer | AssignSerials) && !permissions.incomplete_zones.is_empty();
-            assert_eq!(
-                (!permissions.allows(action), is_zonal),
-                (says("no"), says("other zones")),
-                "{action:?} {gaps:?}"
-            );
+        assert_eq!(!permissions.incomplete_zones.is_empty(), has_any(&zonal), "{gaps:?}");
+        for (action, forbidding) in &actions {
+            assert_eq!(!permissions.allows(*action), has_any(forbidding), "{action:?} {gaps:?}");
         }
         assert_eq!(permissions.allows(Delete), gaps.iter().all(|gap| gap.unread_part().is_none()), "{gaps:?}");
     }
