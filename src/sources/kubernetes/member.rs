@@ -6,8 +6,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
-    ClusterFact, ClusterName, Condition, Inventory, Locality, MemberFacts, NodeFact, Object, ObjectKey, Observation,
-    ProbeFailure, Resource, ResourceKind, Scope, Timestamp, Unreadable,
+    ClusterFact, ClusterName, Condition, ConditionStatus, Inventory, Locality, MemberFacts, NodeFact, Object,
+    ObjectKey, Observation, ProbeFailure, Resource, ResourceKind, Scope, Timestamp, Unreadable,
     check::Help,
     collections::SortedMap,
     command,
@@ -52,8 +52,7 @@ pub(super) struct Member {
     started: Instant,
     /// True until the first login to its kubeconfig context has ended. A plug-in may wait for the user.
     pub(super) is_logging_in: bool,
-    /// The `lastProbeTime` in the member's KubeFedCluster, and when this replica saw it change.
-    pub(super) written: Option<(Timestamp, Instant)>,
+    pub(super) written: Option<WrittenHealth>,
     /// Whether the health condition in the member's inventory entry took precedence over local probes at the last
     /// check.
     pub(super) written_counts: bool,
@@ -65,6 +64,17 @@ pub(super) struct Member {
     session: Arc<watch::Sender<Session>>,
     signals: Arc<Signals>,
     _tasks: JoinSet<()>,
+}
+
+/// When the health in a member's KubeFedCluster was written.
+#[derive(Clone, Copy)]
+pub(super) struct WrittenHealth {
+    /// Its `lastProbeTime`.
+    pub(super) probed: Timestamp,
+    /// When this replica saw that change.
+    pub(super) seen: Instant,
+    /// When it saw the first write since the health last expired.
+    pub(super) fresh_since: Instant,
 }
 
 /// State that members share.
@@ -156,11 +166,23 @@ impl Member {
         self.started.elapsed().saturating_sub(waited)
     }
 
-    /// Whether the health in the member's inventory entry takes precedence over local probes, because it was written
-    /// within `fresh`. A Karmada entry always does: if Karmada's proxy fails, the probes of all members fail at once.
+    /// Whether the health in the member's inventory entry was written within `fresh`. That of a Karmada entry never
+    /// expires: if Karmada's proxy fails, the probes of all members fail at once.
     pub(super) fn has_fresh_health(&self, fresh: Duration) -> bool {
         self.settings().inventory == Some(Inventory::Karmada)
-            || self.written.is_some_and(|(_, seen)| seen.elapsed() < fresh)
+            || self.written.is_some_and(|written| written.seen.elapsed() < fresh)
+    }
+
+    /// Whether the health in the inventory entry `fact` takes precedence over `own`, the result of local probes.
+    ///
+    /// The first write after an expiry may have waited for the host, and be older than `own`. Clocks may be skewed, so
+    /// its timestamp cannot show that. Expired health therefore counts again only once it agrees with `own`, or has
+    /// been renewed for a whole `lifetime`, in which its writer has probed again.
+    fn prefers_written_health(&self, fact: &ClusterFact, own: &Condition, lifetime: Duration) -> bool {
+        let is_ready = |condition: &Condition| condition.status == ConditionStatus::True;
+        let agrees = fact.ready.as_ref().is_some_and(|written| is_ready(written) == is_ready(own));
+        let is_steady = self.written.is_some_and(|written| written.fresh_since.elapsed() >= lifetime);
+        self.has_fresh_health(lifetime) && (self.written_counts || agrees || is_steady)
     }
 
     /// Describes the result of the probes, with advice that fits the member's inventory. `ready` is the condition that
@@ -301,7 +323,7 @@ impl Member {
         fact.identity.clone_from(&self.identity);
         fact.probe_failure = self.probe_failure();
         fact.is_partly_read = !self.settings().namespaces.is_empty();
-        let own = if self.has_fresh_health(lifetime) { None } else { self.monitor.conditions() };
+        let own = self.monitor.conditions().filter(|(ready, _)| !self.prefers_written_health(fact, ready, lifetime));
         self.written_counts = own.is_none();
         if let Some((ready, offline)) = own {
             fact.ready = Some(with_later_transition(ready, fact.ready.as_ref()));

@@ -12,7 +12,11 @@ use mcdns_model::{ClusterName, Inventory, Timestamp};
 use tokio::time::Instant;
 
 use super::Pending;
-use crate::kubernetes::{HealthMode, HealthOptions, member::Member, now};
+use crate::kubernetes::{
+    HealthMode, HealthOptions,
+    member::{Member, WrittenHealth},
+    now,
+};
 
 /// Number of probe periods after which the health conditions of a KubeFedCluster expire, unless they are rewritten.
 const FRESH_PERIODS: u32 = 3;
@@ -92,14 +96,16 @@ impl HealthStatus {
             return;
         };
         let is_recent = match member.written {
-            Some((before, _)) if before == probed => return,
+            Some(before) if before.probed == probed => return,
             Some(_) => true,
             // There is no earlier value to compare with, so the timestamp is compared with the local clock.
             None => now().0.abs_diff(probed.0) < u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX),
         };
         let long_ago = || Instant::now().checked_sub(lifetime).unwrap_or(self.started);
         let seen = if is_recent { Instant::now() } else { long_ago() };
-        member.written = Some((probed, seen));
+        let unexpired = member.written.filter(|before| before.seen.elapsed() < lifetime);
+        let fresh_since = unexpired.map_or(seen, |before| before.fresh_since);
+        member.written = Some(WrittenHealth { probed, seen, fresh_since });
         if is_recent && let Some(writer) = self.writers.get(name).filter(|writer| *writer != FIELD_MANAGER) {
             self.other_writer = Some((seen, writer.clone()));
         }

@@ -6,6 +6,7 @@ mod faults;
 mod harness;
 mod health;
 mod host;
+mod late_status;
 mod members;
 mod outages;
 mod traffic;

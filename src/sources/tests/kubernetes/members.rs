@@ -223,10 +223,10 @@ async fn deleting_a_kubefedcluster_removes_the_member_and_its_objects() {
 }
 
 /// The global DNS name of Service shop/web.
-const WEB: &str = "web.shop.example.svc.example.com";
+pub(crate) const WEB: &str = "web.shop.example.svc.example.com";
 
 /// Domain and record of Service shop/web.
-fn publish_web(federation: &Federation) {
+pub(crate) fn publish_web(federation: &Federation) {
     federation.host.put(json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "Domain",
         "metadata": {"name": "example", "namespace": SYSTEM}, "domain": "example.com"}));
     federation.host.put(json!({"apiVersion": "multiclusterdns.kubefed.io/v1alpha1", "kind": "ServiceDNSRecord",
