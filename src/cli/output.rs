@@ -29,14 +29,12 @@ pub(crate) use self::{
     notation::Notation,
 };
 
-/// When to use colours; the help of `--color` shows these lines.
+/// When to use colours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[expect(missing_docs, reason = "a documented value makes clap spread the whole help over more lines")]
 pub enum Colour {
-    /// On a terminal, unless `NO_COLOR` is set
     Auto,
-    /// Always
     Always,
-    /// Never
     Never,
 }
 

@@ -50,9 +50,6 @@ pub struct TwoClusters {
 }
 
 /// Join a cluster: create a read-only service account there and register it with the host cluster.
-///
-/// The flags are those of `kubefedctl join`. Running it again completes an interrupted join, renews the token, and
-/// updates the rights to those of the enabled sources. Exit code 1 means that mcdns cannot reach or read the member.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = JOIN_EXAMPLES)]
 pub struct Join {
@@ -107,7 +104,7 @@ pub struct Join {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     #[arg(default_value_t = false, hide_default_value = true, hide_possible_values = true, action = ArgAction::Set)]
     pub dry_run: bool,
-    /// With --dry-run: print the objects
+    /// With --dry-run: print the objects, for kubectl
     #[arg(short, long, value_name = "FORM", value_enum, requires = "dry_run")]
     pub output: Option<DryRunOutput>,
     /// How long to wait until the member issues and accepts its new token
@@ -117,8 +114,8 @@ pub struct Join {
 
 /// How the objects of a dry run are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[expect(missing_docs, reason = "a documented value makes clap spread the whole help over more lines")]
 pub enum DryRunOutput {
-    /// One document per object, for kubectl
     Yaml,
 }
 
@@ -163,7 +160,7 @@ pub struct Cordon {
     /// Reason, kept in the annotation; not with --admin
     #[arg(long, value_name = "TEXT", value_parser = reason, conflicts_with = "admin")]
     pub reason: Option<String>,
-    /// Apply to one replica through its admin address: ADDR:PORT or a URL
+    /// Apply only to the replica at this admin address (ADDR:PORT or a URL), and write nothing to the host cluster
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
@@ -181,7 +178,7 @@ pub struct Uncordon {
     /// Name of the KubeFedCluster
     #[arg(value_name = "CLUSTER")]
     pub cluster: String,
-    /// Apply to one replica through its admin address: ADDR:PORT or a URL
+    /// Apply only to the replica at this admin address (ADDR:PORT or a URL), and write nothing to the host cluster
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
@@ -246,23 +243,18 @@ fn reason(text: &str) -> Result<String, String> {
 }
 
 const JOIN_EXAMPLES: &str = "\
+The flags are those of `kubefedctl join`. Running it again completes an interrupted join, renews the
+token, and updates the rights to those of the enabled sources. Exit code 1 means that mcdns cannot
+reach or read the member. See docs/guides/members.md, and docs/guides/member-tokens.md for --eks-…
+and --token-user.
+
 Examples:
-  mcdns join ohio-1 --host-cluster-context host
-      Join the cluster of context ohio-1
   mcdns join ohio-1 --cluster-context me@Ohio-1.us-east-2.eksctl.io --host-cluster-context host
       Join a cluster whose context was created by eksctl
   mcdns join ohio-1 --host-cluster-context host --check https://lb-ohio.example.net/healthz
       Fail over within seconds when the cluster is lost, but not when only its API server is
   mcdns join ohio-1 --host-cluster-context host --dry-run -o yaml
-      Print the manifests without applying them
-  mcdns join ohio-1 --host-cluster-context host --error-on-existing=false
-      Adopt objects created by kubefedctl or another tool
-  mcdns join ohio-1 --host-cluster-context host --revoke-tokens
-      Replace a leaked token
-  mcdns join ohio-1 --host-cluster-context host --eks-cluster Ohio-1
-      Use IAM authentication, and store no token
-  mcdns join ohio-1 --token-user host:system:serviceaccount:kube-federation-system:mcdns
-      Create only the roles, for a member that trusts the tokens of the host";
+      Print the manifests without applying them";
 
 const UNJOIN_EXAMPLES: &str = "\
 Examples:

@@ -72,7 +72,7 @@ pub struct Common {
     #[arg(long, global = true, value_name = "FORMAT", value_parser = log_format_parser())]
     pub log_format: Option<LineFormat>,
 
-    /// When to use colours
+    /// When to use colours; auto means on a terminal, unless `NO_COLOR` is set
     #[arg(long, global = true, value_name = "WHEN", value_enum, default_value_t = Colour::Auto)]
     pub color: Colour,
 }

@@ -66,7 +66,7 @@ pub struct DrainTarget {
     /// Output format
     #[arg(short, long, value_name = "FORM", value_enum, default_value_t = Output::Text)]
     pub output: Output,
-    /// Apply to one server through its admin address: ADDR:PORT or a URL
+    /// Apply only to the replica at this admin address (ADDR:PORT or a URL), and write nothing to the host cluster
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context"])]
     pub admin: Option<String>,
     /// Where the host is.
