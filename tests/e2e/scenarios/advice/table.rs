@@ -1,4 +1,7 @@
 //! The common mistakes and failures, and how an operator follows the advice for each.
+//!
+//! The rows share one installation, so a cure must leave nothing that affects another row. To run only some, separate
+//! their names with commas: `MCDNS_E2E_ADVICE=NAME cargo xtask e2e advice::`.
 
 use e2e::{api::kinds, authority::Authority, objects::SYSTEM};
 use serde_json::json;
@@ -8,7 +11,8 @@ use super::installation::{DB, Installation, OHIO, PREVIEW, TOKYO, WEB};
 
 pub(super) struct Row {
     pub(super) name: &'static str,
-    /// Whether it waits for a timer of mcdns that no setting shortens.
+    /// Whether it waits for a timer of mcdns that no setting shortens. Such a row runs only when it is named, or with
+    /// `--long-outages`.
     pub(super) is_slow: bool,
     pub(super) cause: fn(&mut Installation),
     /// Reads the advice and pastes its commands. Anything else that it does follows a sentence that it asserts.

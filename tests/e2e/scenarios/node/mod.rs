@@ -1,4 +1,9 @@
 //! The image and the chart on clusters with a real kubelet. `cargo xtask test --only node` runs these tests.
+//!
+//! No query may be lost during a rollout, an eviction, an upgrade or a rollback. If kube-proxy deletes a UDP flow during
+//! a query, the answer comes from the Pod's address; the tests count these answers but do not fail.
+//!
+//! The clusters have only IPv4 and no real load balancers. `BusyBox` stands in for nginx.
 
 mod availability;
 mod installation;
