@@ -14,6 +14,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, slice};
 
+use mcdns_dns::RecordType;
 use mcdns_engine::{AnnotatedSet, NameAnnotations};
 use mcdns_model::{
     Routing,
@@ -106,6 +107,11 @@ impl<'a> AnnotatedName<'a> {
     /// Whether the provider has exactly the address sets of this group.
     pub(super) fn has_addresses_of(&self, group: &Group) -> bool {
         self.address_sets().eq(group.sets().iter().filter(|set| answers_address_queries(set)))
+    }
+
+    /// Whether the provider has IPv6 addresses for the name.
+    pub(super) fn has_ipv6(&self) -> bool {
+        self.published.iter().any(|set| set.record_type == RecordType::AAAA)
     }
 
     fn address_sets(&self) -> impl Iterator<Item = &'a RecordSet> + use<'a> {
@@ -211,9 +217,10 @@ impl<'a> AnnotatedName<'a> {
         self.is_behind_others(published) && targets.any(|target| is_published(target, slice::from_ref(published)))
     }
 
-    /// Whether a published set is a standby that gets no traffic. If only standbys are published, they all get some.
+    /// Whether a published set is a standby that gets no traffic. If only standbys have its type, they all get some.
     fn is_behind_others(&self, published: &RecordSet) -> bool {
-        is_standby(&published.properties) && self.address_sets().any(|set| !is_standby(&set.properties))
+        let mut of_same_type = self.address_sets().filter(|set| set.record_type == published.record_type);
+        is_standby(&published.properties) && of_same_type.any(|set| !is_standby(&set.properties))
     }
 
     /// Whether the targets that get mcdns's own traffic lack records, as when a primary returns. One of them is enough,

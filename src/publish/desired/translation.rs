@@ -202,11 +202,13 @@ impl Translator<'_> {
             }
             return Some(Notice::Frozen(obstacle));
         }
+        // The engine does not know that a misspelt standby is one, but its published set does.
+        let keeps_standby_idle = matches!(remedy, Remedy::Retarget(_)) && !annotated.has_ipv6();
+        let withholds_ipv6 = annotations.withholds_ipv6 || keeps_standby_idle;
         let (sets, notice) = match remedy {
             Remedy::Retarget(sets) => (sets, Notice::Frozen(obstacle)),
             _ => (annotations.fallback.clone(), Notice::Fallback(obstacle)),
         };
-        let withholds_ipv6 = annotations.withholds_ipv6;
         let substitute = NameAnnotations { sets, withholds_ipv6, ..NameAnnotations::default() };
         let mut fallback = self.translate(&RoutedName { annotations: Some(substitute.into()), ..name.clone() });
         self.replace_unchecked_roles(&mut fallback);

@@ -409,3 +409,15 @@ async fn a_frozen_standby_that_shares_the_traffic_leaves_in_its_outage() {
     world.edit(Edit::ScaleToZero(1)).await;
     assert_eq!(world.clusters_for("DE")[0], "a");
 }
+
+#[tokio::test]
+async fn a_misspelt_standby_gets_no_ipv6_clients_through_a_new_load_balancer() {
+    let name = name_of(&[(Shape::Address, Routing::Primary), (Shape::DualStackAddresses, Routing::Secondary)]);
+    let mut world = World::start(SETUP, vec![name]).await;
+    for edit in
+        [Edit::Annotate(1, Extra::Typo), Edit::NewLoadBalancer(1, Shape::DualStackAwsHost), Edit::Ready(1, false)]
+    {
+        world.edit(edit).await;
+        assert_eq!(world.clusters_for("DE"), ["a", ""]);
+    }
+}
