@@ -397,8 +397,12 @@ impl Election {
             Some((name.clone(), *current.or(self.known.configs.get(name))?))
         });
         let configs = configs.collect();
+        let mut restored: BTreeSet<_> = reports.keys().filter(|name| self.is_restored(name)).cloned().collect_btree();
         if is_batch {
             reports.entry(self.view.name.clone()).or_default().2 = true;
+            // The version in `reports` would not show the next holder that it may lack these addresses.
+            let outdated = self.view.sites.iter().filter(|(_, site)| site.uses_skipped_version);
+            restored.extend(outdated.map(|(name, _)| name.clone()));
         }
         let term = (self.arbiter() == Arbiter::Coordinator).then_some(self.view.coordinator_term);
         LeaseRecord {
@@ -410,7 +414,7 @@ impl Election {
             failing: self.failed.is_some() || lacks_link || self.view.lacks_report,
             newest_epoch: sites.values().copied().fold(self.known.newest_epoch, u64::max),
             sites,
-            restored: reports.keys().filter(|name| self.is_restored(name)).cloned().collect_btree(),
+            restored,
             reports,
             configs,
             other_agents,

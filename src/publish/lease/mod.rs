@@ -141,6 +141,8 @@ pub struct LinkedSite {
     pub repeated: BTreeSet<ClusterName>,
     /// The ranges of report sequence numbers that the site has no record of using, as after a restore from a backup.
     pub skipped: Vec<std::ops::Range<u64>>,
+    /// Whether some of its addresses here come from such a version, which other sites may not have.
+    pub uses_skipped_version: bool,
 }
 
 /// Who publishes a zone. Only the leader of a site reads leases.

@@ -121,6 +121,23 @@ fn a_restored_holder_without_any_later_copy_publishes_no_old_address() {
 }
 
 #[test]
+fn an_address_that_only_the_previous_holder_had_stays_published() {
+    let mut sites = Federation::new();
+    sites.run(&[
+        Step::Isolate(OHIO),
+        Step::RestoreOutdated { site: PARIS, is_partial: false, server: OHIO },
+        Step::Lose(OHIO),
+        Step::Start { site: PARIS, has_state: false },
+        Step::Wait(10),
+        Step::Unlink(TOKYO),
+        Step::Start { site: PARIS, has_state: false },
+        Step::Wait(50),
+    ]);
+    assert_eq!((sites.holder(), sites.published("paris")), (Some(PARIS), [sites.world.address(PARIS)].into()));
+    sites.heal();
+}
+
+#[test]
 fn a_site_that_only_restarts_without_its_member_has_its_addresses_published_again() {
     let mut sites = Federation::new();
     let address = sites.world.address(TOKYO);
