@@ -342,15 +342,17 @@ fn simulate(replicated: bool, has_views: bool, discovered: &[Draw], events: &[Ev
     let mut trace = Vec::new();
     for &event in events.iter().chain(&[Event::Readable(true)]) {
         let (before, steered) = (simulation.served(), simulation.in_each_view(steering));
-        let union = digest(simulation.state.engine().default_view().snapshot());
+        let union = digest(&simulation.mirrors.patched);
         simulation.apply(event);
         views::assert_separate(&simulation.state, &simulation.store);
         let (after, lost) = (simulation.served(), simulation.backlog.is_some());
         assert!(after.0 >= before.0, "the serial went back after {event:?}");
         // With views, a change in the union of all addresses raises the serial even if no view has changed.
-        let has_changed =
-            after.1 != before.1 || has_views && union != digest(simulation.state.engine().default_view().snapshot());
-        assert!(replicated || (after.0 != before.0) == has_changed, "the serial must follow the content");
+        let has_changed = after.1 != before.1 || has_views && union != digest(&simulation.mirrors.patched);
+        assert!(
+            replicated || (after.0 != before.0) == has_changed,
+            "the serial must follow the content after {event:?}"
+        );
         // Time ends grace periods and advances drains, whether or not the source is readable.
         let is_local = matches!(event, Event::Cordon(..) | Event::Drain(..))
             || (matches!(event, Event::Wait(_)) && !discovered.is_empty());

@@ -88,6 +88,9 @@ fn run(Rebuild { site, uses_records, loses_site, restart }: Rebuild) {
 
     sites.world.members[site].clear();
     if loses_site {
+        // A rebuild takes longer than the publishing lease lasts.
+        sites.run(&[Step::Lose(site)]);
+        sites.wait(SETTLE);
         let Host { objects, links, .. } = sites.world.hosts[site].clone();
         sites.world.hosts[site] = Host { objects, links, ..Host::default() };
         sites.start(site, false);

@@ -205,15 +205,16 @@ pub(super) fn gateway_routes() -> Vec<Layout> {
         status: {parents: [{parentRef: {name: edge}, conditions: [{type: Accepted, status: 'True'}]}]}}";
     let import = ("{group: multicluster.x-k8s.io, kind: ServiceImport, name: web}", "", "another kind");
     let host_cases: &[HostCase] = &[(WWW, "", &[WWW]), (WWW, HOSTNAME, &[WWW, ORIGIN]), ("", "", &[WILDCARD])];
-    combine(&[gateway, route], host_cases, &[ROUTE_BACKENDS, &[import]].concat())
+    combine(&[gateway, route], host_cases, &[ROUTE_BACKENDS, &[import, ONLY_EXTERNAL_NAME]].concat())
 }
 
 const ROUTE_BACKENDS: &[BackendCase] = &[
     ("{name: web}", "", ""),
     ("{name: web, weight: 7}, {name: green, weight: 3}, {name: retired, weight: 0}", "", ""),
-    ("{name: web}, {name: outside}", "", "ExternalName"),
+    ("{name: web}, {name: outside}", "", ""),
     ("{name: web}", ALLOW_IDLE, ALLOW_IDLE_REASON),
 ];
+const ONLY_EXTERNAL_NAME: BackendCase = ("{name: outside}", "", "ExternalName");
 
 pub(super) fn virtual_services() -> Vec<Layout> {
     let gateway = "{apiVersion: networking.istio.io/v1, kind: Gateway, metadata: {name: edge, namespace: shop},
@@ -262,7 +263,7 @@ pub(super) fn ingress_routes() -> Vec<Layout> {
         ("match: 'Host(`www.example.com`)'", annotations, &[WWW, ORIGIN]),
     ];
     let split = ("{name: split, kind: TraefikService}", "", "TraefikService");
-    combine(&[route, child], host_cases, &[ROUTE_BACKENDS, &[split]].concat())
+    combine(&[route, child], host_cases, &[ROUTE_BACKENDS, &[split, ONLY_EXTERNAL_NAME]].concat())
 }
 
 /// Layouts whose objects exist only as resource templates in the Karmada API server.
