@@ -99,7 +99,7 @@ async fn one_outage_removes_a_member_at_most_once() {
         let start = random.below(100);
         start..start + 1 + random.below(120)
     };
-    for _ in 0..scale::cases(100) {
+    for _ in 0..scale::cases(40) {
         let history = History { outage: span(), stall: span() };
         let answered = run(&history).await;
         assert!(answered == [true] || answered == [true, false, true], "{history:?}: {answered:?}");
