@@ -100,8 +100,10 @@ pub(crate) fn write(workspace_root: &Path, binary: &Binary, directory: &Path) ->
         "runAsNonRoot needs a numeric user other than 0, not `{}`",
         stage.user
     );
-    let libraries = binary.libraries.iter().map(|file| (file.clone(), file.clone(), ROOT.to_owned()));
-    stage.copies.extend(libraries.map(|(from, to, owner)| CopyInstruction { from, to, owner }));
+    for from in &binary.libraries {
+        let to = library_destination(from, &binary.libraries);
+        stage.copies.push(CopyInstruction { from: from.clone(), to, owner: ROOT.to_owned() });
+    }
 
     let scratch = tempfile::tempdir()?;
     let (root, layout) = (scratch.path().join("root"), scratch.path().join("layout"));
@@ -152,6 +154,16 @@ pub(crate) fn write(workspace_root: &Path, binary: &Binary, directory: &Path) ->
     tar.args(["--owner=0", "--group=0", "--sort=name", "-cf"]).arg(&archive);
     output(tar.args(["oci-layout", "index.json", "blobs"]))?;
     Ok(archive)
+}
+
+/// Returns the path of a shared library in the image. Without `ld.so.cache`, the loader searches only its built-in
+/// directories, so all libraries go beside libc. The binary names the loader itself by its full path.
+fn library_destination(library: &str, all: &[String]) -> String {
+    let libc_directory = all.iter().find_map(|file| file.strip_suffix("/libc.so.6"));
+    match (libc_directory, library.rsplit_once('/')) {
+        (Some(directory), Some((_, name))) if !name.starts_with("ld-") => format!("{directory}/{name}"),
+        _ => library.to_owned(),
+    }
 }
 
 /// Copies the files of `stage` to `root`, and archives them with their owners in `layer`.
@@ -238,6 +250,13 @@ fn last_stage(text: &str) -> Result<Stage> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn libraries_go_where_the_loader_finds_them_without_its_cache() {
+        let all = ["/opt/lib/libgcc_s.so.1", "/lib/arch/libc.so.6", "/lib64/ld-linux.so.2"].map(str::to_owned);
+        let destinations = all.each_ref().map(|library| library_destination(library, &all));
+        assert_eq!(destinations, ["/lib/arch/libgcc_s.so.1", "/lib/arch/libc.so.6", "/lib64/ld-linux.so.2"]);
+    }
 
     #[test]
     fn the_last_stage_is_read_as_a_builder_reads_it() {
