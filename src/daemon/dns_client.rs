@@ -34,7 +34,7 @@ pub(crate) async fn query(server: SocketAddr, name: &Name, record_type: RecordTy
     query_for_client(None, server, name, record_type).await
 }
 
-/// Like [`query`], with the client's /24 as the EDNS Client Subnet (RFC 7871).
+/// Like `query`, with the client's /24 as the EDNS Client Subnet (RFC 7871).
 pub async fn query_for_client(
     client: Option<Ipv4Addr>,
     server: SocketAddr,
@@ -77,7 +77,7 @@ pub(crate) async fn resolve_strictly(resolver: SocketAddr, name: &Name, record_t
     Ok(answer_data(answer, record_type))
 }
 
-/// Like [`resolve`], for the NS records that the name itself owns.
+/// Like `resolve`, for the NS records that the name itself owns.
 pub async fn resolve_name_servers(resolver: SocketAddr, name: &Name) -> Result<Vec<RData>> {
     let answer = exchange(resolver, &request(name, RecordType::NS, true)).await?;
     Ok(own_name_servers(answer, name))
