@@ -78,7 +78,9 @@ impl Inspector<'_> {
 
 /// Lists the DNS names that a record defines.
 fn defined_names(key: &RecordId, state: &RecordState) -> Vec<String> {
-    let levels = state.globals.iter().map(|global| format!("{key} defines {global} and its levels"));
-    let hosts = state.names_with_addresses().filter(|_| state.globals.is_empty());
-    levels.chain(hosts.map(|host| format!("{key} defines {host}"))).collect()
+    if state.globals.is_empty() {
+        state.names_with_addresses().map(|host| format!("{key} defines {host}")).collect()
+    } else {
+        state.globals.iter().map(|global| format!("{key} defines {global} and its levels")).collect()
+    }
 }
