@@ -474,7 +474,7 @@ impl Election {
             *name == self.view.name && self.known.writer != self.writer && site.version() < published;
         let is_unlisted = self.known.other_agents.is_some() && !self.known.reports.contains_key(name);
         let newest = published.1.saturating_add(published.2.into());
-        let is_skipped = |sequence| published.1 > 0 && site.skipped.iter().any(|range| range.contains(&sequence));
+        let is_skipped = |sequence| published.1 > 0 && site.has_skipped(sequence);
         self.is_unstored()
             || is_marked
             || is_before_report

@@ -237,6 +237,11 @@ impl SiteView {
 }
 
 impl LinkedSite {
+    /// Whether the site has no record of this version of its report.
+    pub fn has_skipped(&self, sequence: u64) -> bool {
+        self.skipped.iter().any(|range| range.contains(&sequence))
+    }
+
     fn version(&self) -> ReportVersion {
         ReportVersion(self.epoch, self.sequence, false)
     }

@@ -60,7 +60,7 @@ pub(super) fn without_probes(state: &State) -> SiteView {
         site.skipped = report.map_or_default(|report| report.skipped.clone());
         let scopes = report.iter().flat_map(|report| report.scopes.values());
         let mut versions = scopes.flat_map(|scope| scope.repeated.values());
-        site.uses_skipped_version = versions.any(|version| site.skipped.iter().any(|range| range.contains(version)));
+        site.uses_skipped_version = versions.any(|version| site.has_skipped(*version));
         site.repeated = if name == roster.name() {
             state.report_dates().keys().filter_map(|list| member(&list.scope)).collect_btree()
         } else {
