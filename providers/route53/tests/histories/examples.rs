@@ -421,3 +421,14 @@ async fn a_misspelt_standby_gets_no_ipv6_clients_through_a_new_load_balancer() {
         assert_eq!(world.clusters_for("DE"), ["a", ""]);
     }
 }
+
+#[tokio::test]
+async fn a_second_primary_replaces_a_frozen_one_only_in_its_outage() {
+    let mut world = with_addresses(&[Routing::Weight(0)]).await;
+    world.edit(Edit::Annotate(0, Extra::MissingCheck)).await;
+    world.edit(Edit::Route(0, Routing::Primary)).await;
+    world.edit(Edit::Create(1, Object::new(9, Shape::Cdn, Routing::Primary))).await;
+    assert_eq!(world.clusters_for("DE")[0], "a");
+    world.edit(Edit::Ready(0, false)).await;
+    assert_eq!(world.clusters_for("DE")[0], "b");
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    model::{MISSING_CHECK, Object, Shape},
+    model::{MISSING_CHECK, Object, Routing, Shape},
     situation::{Situation, Target},
 };
 
@@ -74,6 +74,14 @@ impl Judge {
     fn waits_for_its_kind(&self, now: &Situation<'_>, (cluster, object): (usize, &Object)) -> bool {
         let is_other_kind = |other: &Object| now.routing(other).kind() != now.routing(object).kind();
         now.healthy().any(|(_, other)| is_other_kind(other)) && !self.published.contains(&(cluster, object.generation))
+    }
+
+    /// annotations.md: if an object "joins as a second `PRIMARY`", there is "No change, until you drain" the first "or it
+    /// fails". The first may still have the weight 0, because the name is frozen.
+    fn is_second_primary(now: &Situation<'_>, seen: &Seen, object: &Object) -> bool {
+        let mut published =
+            now.primaries().filter(|(cluster, one)| seen.published.contains(&(*cluster, one.generation)));
+        now.routing(object) == Routing::Primary && published.any(|(_, one)| now.routing(one) == Routing::Primary)
     }
 
     /// annotations.md: "A name without records gets none until the mistake is corrected."
@@ -171,6 +179,7 @@ impl Judge {
     /// Whether a primary has returned, and only standbys are published.
     fn stays_on_standbys(&self, now: &Situation<'_>, seen: &Seen) -> bool {
         let primaries = now.primaries().filter(|one| !one.1.has_typo() && !self.waits_for_its_kind(now, *one));
+        let primaries = primaries.filter(|(_, object)| !Self::is_second_primary(now, seen, object));
         let mut primaries = primaries.map(|(cluster, object)| (cluster, object.generation));
         !seen.published.is_empty()
             && seen.has_only_standbys
