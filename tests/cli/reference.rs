@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fmt::Write as _, fs};
 
 use clap::{Arg, CommandFactory as _};
 use mcdns::settings::{Flags, Settings};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     manual::marked,
@@ -65,6 +65,42 @@ fn value_name(argument: &Arg) -> String {
     argument.get_value_names().and_then(<[_]>::first).expect("a value name").to_string()
 }
 
+/// The description of the settings has no line for a key of a list's entries.
+const ENTRY_DEFAULTS: [(&str, &str); 12] = [
+    ("publish.to[].policy", "sync"),
+    ("serve.keys[].algorithm", "hmac-sha256"),
+    ("serve.listen[].address", "127.0.0.1:5300"),
+    ("serve.listen[].connections", "10000"),
+    ("serve.listen[].connectionsPerClient", "2500"),
+    ("serve.listen[].idleTimeout", "10s"),
+    ("serve.listen[].lifetime", "1h"),
+    ("serve.listen[].path", "/dns-query"),
+    ("serve.listen[].payload", "1232"),
+    ("serve.listen[].rateLimit", "true"),
+    ("serve.listen[].transfers", "true"),
+    ("serve.listen[].transports", "udp, tcp"),
+];
+
+#[test]
+fn writing_the_default_of_a_listener_changes_nothing() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (file, pem) = (directory.path().join("settings.yaml"), directory.path().join("server.pem"));
+    fs::write(&pem, "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n").expect("a file");
+    let resolve = |entry: &Value| {
+        fs::write(&file, json!({"version": 1, "serve": {"listen": [entry]}}).to_string()).expect("a file");
+        format!("{:?}", Settings::resolve(Some(&file), [], &Flags::default()).expect("settings").listeners())
+    };
+    let plain = json!({"address": "127.0.0.1:5300"});
+    let encrypted = json!({"address": "127.0.0.1:5300", "transports": ["doh"], "certificate": pem, "key": pem});
+    for (path, default) in ENTRY_DEFAULTS {
+        let Some(key) = path.strip_prefix("serve.listen[].") else { continue };
+        let omitted = if key == "path" { &encrypted } else { &plain };
+        let mut written = omitted.clone();
+        written[key] = if key == "transports" { default.split(", ").collect() } else { default.into() };
+        assert_eq!(resolve(&written), resolve(omitted), "{path}");
+    }
+}
+
 #[test]
 fn settings_are_those_of_the_schema() {
     let described = Settings::resolve(None, std::iter::empty(), &Flags::default()).expect("defaults").describe();
@@ -76,21 +112,7 @@ fn settings_are_those_of_the_schema() {
         .collect();
     let schema = mcdns_config::schema(&[]);
     let fields = fields("", &schema);
-    // The description has no line for a key of a list's entries.
-    defaults.extend([
-        ("publish.to[].policy", "sync"),
-        ("serve.keys[].algorithm", "hmac-sha256"),
-        ("serve.listen[].address", "127.0.0.1:5300"),
-        ("serve.listen[].connections", "10000"),
-        ("serve.listen[].connectionsPerClient", "2500"),
-        ("serve.listen[].idleTimeout", "10s"),
-        ("serve.listen[].lifetime", "1h"),
-        ("serve.listen[].path", "/dns-query"),
-        ("serve.listen[].payload", "1232"),
-        ("serve.listen[].rateLimit", "true"),
-        ("serve.listen[].transfers", "true"),
-        ("serve.listen[].transports", "udp, tcp"),
-    ]);
+    defaults.extend(ENTRY_DEFAULTS);
     for key in defaults.keys() {
         assert!(fields.iter().any(|(path, _)| path.starts_with(key)), "the schema has no {key}");
     }
