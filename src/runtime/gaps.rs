@@ -17,7 +17,8 @@ use mcdns_dns::OwnerName;
 /// Something that a server does not know. The strings are only for messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Gap {
-    /// A member or a Nacos server was never read, such as `member ohio`.
+    /// A member or a Nacos server was never read, such as `member ohio`. The objects that a rebuilt site had before count
+    /// too, while another server holds them.
     Upstream(String),
     /// A file of the federation directory existed at startup, and was never read.
     File(String),

@@ -118,6 +118,8 @@ pub struct State {
     unknown_list: Option<Gap>,
     /// [`Gap::Token`] if another site's API server rejects this site's token, as of the last step of the engine.
     rejected_token: Option<Gap>,
+    /// The [`Gap::Upstream`] for the objects that this site has lost, as of the same step.
+    lost_objects: Option<Gap>,
     /// Holds of other replicas, until the first objects of the host are read.
     shared_holds: Option<SharedHolds>,
     /// Holds of the sources that detect mass deletions themselves, such as SkyDNS.

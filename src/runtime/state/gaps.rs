@@ -120,6 +120,7 @@ impl State {
             self.is_new.then_some(&Gap::SavedState),
             self.unknown_list.as_ref(),
             self.rejected_token.as_ref(),
+            self.lost_objects.as_ref(),
         ];
         let of_sources = self.sources.by_id.values().flat_map(|status| &status.gaps);
         of_sources.chain(own.into_iter().flatten()).chain(self.startup.gaps())
@@ -158,6 +159,8 @@ impl State {
         let list = self.engine.facts().unknown_lists().next().or(lacks_sites.then_some(&UnknownList::OtherSites));
         let gap = list.map(|list| Gap::List(list.to_string()));
         let token = self.sites.roster.servers().any(|(_, peer)| peer.needs_tokens()).then_some(Gap::Token);
+        let describe = |server| Gap::Upstream(format!("this site's earlier objects (see the holds of site {server})"));
+        self.lost_objects = self.sites.facts.holding_server().map(describe);
         if gap != self.unknown_list || token != self.rejected_token {
             (self.unknown_list, self.rejected_token) = (gap, token);
             self.restrict_catalog();

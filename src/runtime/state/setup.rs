@@ -91,6 +91,7 @@ impl State {
             is_new,
             unknown_list: None,
             rejected_token: None,
+            lost_objects: None,
             shared_holds: None,
             source_holds: SortedMap::new(),
             publisher_holds: PublisherHolds::default(),

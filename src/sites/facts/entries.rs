@@ -381,7 +381,7 @@ fn has_written(report: &SiteReport, key: &ObjectKey) -> bool {
     report.shards.iter().take(report.statements.len()).any(|shard| shard.contains_key(key))
 }
 
-fn find_entry<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {
+pub(super) fn find_entry<'a>(report: &'a SiteReport, key: &ObjectKey) -> Option<&'a Arc<Entry>> {
     report.shards.iter().find_map(|shard| shard.get(key))
 }
 

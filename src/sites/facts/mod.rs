@@ -12,6 +12,7 @@
 //! | `admission.rs` | whether an agent's report is within its limits |
 //! | `entries.rs` | which entries of one site are in effect or held |
 //! | `loss_evidence.rs` | whether a missing entry was deleted or lost |
+//! | `own_losses.rs` | whether another server holds entries that this site has forgotten |
 //! | `config_deletions.rs` | whether a missing configuration object was deleted or lost |
 //! | `cluster_selection.rs` | which site's data is used for each cluster |
 //! | `registries.rs` | which sites read the same Nacos group |
@@ -25,6 +26,7 @@ mod config_deletions;
 mod entries;
 mod loss_evidence;
 mod name_servers;
+mod own_losses;
 mod registries;
 
 use std::{
@@ -73,6 +75,8 @@ pub struct Facts {
     own_addresses: Vec<IpAddr>,
     /// The result of [`failed_checks`] at the last [`Facts::resolve`].
     failed_checks: Vec<ClusterName>,
+    /// See [`Facts::holding_server`].
+    holding_server: Option<SiteName>,
     findings: Vec<Finding>,
     changed: SortedSet<Key>,
     /// Whether the site is linked as a server.
@@ -136,6 +140,7 @@ impl Facts {
         self.selected_sites = selected_sites;
         self.host_lists = host_lists;
         self.findings = findings;
+        self.holding_server = own_losses::holding_server(roster, &self.released).filter(|_| is_server).cloned();
         if is_server {
             self.findings.extend(registries::findings(roster));
             self.add_site_state(roster, engine, &mut remote);
@@ -143,6 +148,11 @@ impl Facts {
         let entries = keys.into_iter().filter(|key| key.kind != ResourceKind::Cluster);
         let entries = entries.map(|key| (key.clone(), self.entries_of(&key))).collect();
         changes.remote = Some(RemoteChanges { state: remote, entries });
+    }
+
+    /// Returns a server that may keep entries of this site in effect which this site has forgotten, as after a rebuild.
+    pub fn holding_server(&self) -> Option<&SiteName> {
+        self.holding_server.as_ref()
     }
 
     /// Returns the site whose data is used for a cluster, unless that is this site.
@@ -218,8 +228,10 @@ impl Facts {
     pub fn findings(&self, system_namespace: &str) -> Vec<Finding> {
         let holds = self.sites.iter().filter_map(|(site, entries)| {
             let hold = entries.hold(site)?;
-            let help =
-                help!("if that is intended, at any server site: {}", command!("mcdns release {}", hold.checksum));
+            let help = help!(
+                "if that is intended, at any server site that shows this: {}",
+                command!("mcdns release {}", hold.checksum)
+            );
             let finding = Finding::new(Reason::ReportLossHeld, hold.message).about(format!("Site {site}"));
             Some(for_namespace(finding.help(help), only_namespace(&hold.keys, system_namespace)))
         });

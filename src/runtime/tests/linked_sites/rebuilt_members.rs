@@ -3,10 +3,12 @@
 //! 1. No server and no provider sends traffic there while another cluster has the workload.
 //! 2. The names that only this member has stay.
 //! 3. The return of the objects undoes it.
+//! 4. A rebuilt site that publishes deletes those names once the hold is released.
 
 use std::collections::BTreeSet;
 
 use mcdns_model::{Endpoint, EndpointsFact, ObjectKey, Observation, Resource, ResourceKind, ServiceRecordFact};
+use mcdns_runtime::Input;
 use proptest::prelude::*;
 
 use super::{
@@ -23,7 +25,7 @@ struct Rebuild {
     site: usize,
     /// Whether ServiceDNSRecords publish the Services, instead of labels.
     uses_records: bool,
-    /// Whether the site loses its state, its holds and its report too.
+    /// Whether the site loses its state, its holds and its report too, and is linked anew.
     loses_site: bool,
     /// A server whose Pod is replaced during the hold, and whether it keeps its state.
     restart: Option<(usize, bool)>,
@@ -80,6 +82,15 @@ fn assert_members(sites: &Federation, servers: &[usize], service: &str, expected
     }
 }
 
+/// Installs a site in a new host, and runs `mcdns link --replace`.
+fn replace_site(sites: &mut Federation, site: usize) {
+    let objects = sites.world.hosts[site].objects.clone();
+    sites.world.hosts[site] = Host { objects, ..Host::default() };
+    sites.world.links.remove(SITES[site]);
+    sites.world.link(site);
+    sites.start(site, false);
+}
+
 fn run(Rebuild { site, uses_records, loses_site, restart }: Rebuild) {
     let mut sites = linked(uses_records);
     let all: BTreeSet<usize> = (0..SITES.len()).collect();
@@ -88,12 +99,7 @@ fn run(Rebuild { site, uses_records, loses_site, restart }: Rebuild) {
 
     sites.world.members[site].clear();
     if loses_site {
-        // A rebuild takes longer than the publishing lease lasts.
-        sites.run(&[Step::Lose(site)]);
-        sites.wait(SETTLE);
-        let Host { objects, links, .. } = sites.world.hosts[site].clone();
-        sites.world.hosts[site] = Host { objects, links, ..Host::default() };
-        sites.start(site, false);
+        replace_site(&mut sites, site);
     }
     sites.wait(SETTLE);
     if let Some((server, has_state)) = restart {
@@ -121,6 +127,28 @@ fn a_site_reports_that_its_pools_are_held() {
 fn the_entries_that_a_rebuilt_site_has_lost_get_no_traffic() {
     for uses_records in [false, true] {
         run(Rebuild { site: TOKYO, uses_records, loses_site: true, restart: Some((PARIS, false)) });
+    }
+}
+
+#[test]
+fn a_rebuilt_site_that_publishes_keeps_the_held_names_until_their_release() {
+    for uses_records in [false, true] {
+        let mut sites = linked(uses_records);
+        sites.world.members[OHIO].clear();
+        replace_site(&mut sites, OHIO);
+        sites.wait(SETTLE);
+        assert_eq!(sites.holder(), Some(OHIO));
+        assert_members(&sites, &[PARIS, TOKYO], &only_at(OHIO), &[OHIO].into());
+
+        sites.run(&[Step::Lose(PARIS), Step::Start { site: OHIO, has_state: false }]);
+        sites.wait(SETTLE);
+        assert_members(&sites, &[TOKYO], &only_at(OHIO), &[OHIO].into());
+
+        let release = Input::Release(sites.state(TOKYO).holds()[0].checksum.clone());
+        sites.processes[TOKYO].as_mut().unwrap().server.process(release);
+        sites.wait(SETTLE);
+        assert_eq!(sites.holder(), Some(OHIO));
+        assert_eq!(sites.published(&only_at(OHIO)), BTreeSet::new());
     }
 }
 
