@@ -135,7 +135,11 @@ pub(crate) fn only_removes_locations(change: &Change) -> bool {
         let mut remaining = after.sets().iter().filter(|set| answers_address_queries(set));
         remaining.any(|set| SetClients::of(&set.properties).includes(SetClients::of(&removed.properties)))
     };
-    let mut removed = before.sets().iter().filter(|old| !after.sets().iter().any(|new| is_same(old, new))).peekable();
+    // The A alias of a load balancer does not replace its AAAA alias.
+    let keeps_family =
+        |old: &RecordSet, new: &RecordSet| old.record_type != RecordType::AAAA || new.record_type != RecordType::A;
+    let is_kept = |old: &RecordSet| after.sets().iter().any(|new| is_same(old, new) && keeps_family(old, new));
+    let mut removed = before.sets().iter().filter(|old| !is_kept(old)).peekable();
     removed.peek().is_some()
         && removed.all(|set| answers_address_queries(set) && !is_fallback(set) && !is_covered(set))
         && after.sets().iter().all(|new| before.sets().iter().any(|old| is_same(old, new)))

@@ -381,6 +381,20 @@ async fn a_deleted_location_that_no_other_set_includes_stays_for_30_seconds() {
 }
 
 #[tokio::test]
+async fn a_failed_ipv6_alias_does_not_wait_for_a_deleted_location() {
+    let objects = [
+        (Shape::DualStackAwsHost, Routing::Country("*")),
+        (Shape::DualStackAwsHost, Routing::Continent("EU")),
+        (Shape::Address, Routing::Country("TR")),
+    ];
+    let mut world = World::start(SETUP, vec![name_of(&objects)]).await;
+    world.edit(Edit::Delete(0)).await;
+    assert_eq!(world.clusters_for("TR"), ["c", "b"]);
+    world.edit(Edit::Ready(1, false)).await;
+    assert_eq!(world.clusters_for("TR"), ["c", ""]);
+}
+
+#[tokio::test]
 async fn a_new_load_balancer_does_not_wait_for_a_deleted_location() {
     let objects = [(Shape::Cdn, Routing::Country("*")), (Shape::AwsHost, Routing::Continent("AS"))];
     let mut world = World::start(SETUP, vec![name_of(&objects)]).await;
