@@ -26,6 +26,18 @@ const EXTERNAL_DNS: &str = include_str!("external_dns/installed.yaml");
 /// What a member grants.
 const MEMBER: &str = include_str!("member.yaml");
 
+/// Returns the settings file among the objects of an installation. If it contains a secret, only a Secret has all of it.
+pub fn settings_file(objects: &[Value]) -> Option<String> {
+    let file_in = |kind: &str| {
+        let mut objects = objects.iter().filter(|object| object["kind"] == kind);
+        objects.find_map(|object| object["data"]["settings.yaml"].as_str())
+    };
+    match file_in("Secret") {
+        Some(encoded) => Some(String::from_utf8(BASE64.decode(encoded.as_bytes()).expect("Base64")).expect("text")),
+        None => file_in("ConfigMap").map(str::to_owned),
+    }
+}
+
 /// The objects that an installation is made of.
 #[derive(Debug, Clone)]
 pub struct Manifests {
@@ -97,16 +109,9 @@ impl Manifests {
         format!("{namespace}/{}", metadata["name"].as_str().expect("a name"))
     }
 
-    /// The settings file of the Pods. If it contains a secret, only a Secret has all of it.
+    /// The settings file of the Pods.
     pub fn settings(&self) -> String {
-        let file_in = |kind: &str| {
-            let mut objects = self.objects.iter().filter(|object| object["kind"] == kind);
-            objects.find_map(|object| object["data"]["settings.yaml"].as_str())
-        };
-        match file_in("Secret") {
-            Some(encoded) => String::from_utf8(BASE64.decode(encoded.as_bytes()).expect("Base64")).expect("text"),
-            None => file_in("ConfigMap").expect("a settings file").to_owned(),
-        }
+        settings_file(&self.objects).expect("a settings file")
     }
 
     /// Every object.

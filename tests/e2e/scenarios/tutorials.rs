@@ -16,6 +16,7 @@ use e2e::{
     Api, Mcdns, World,
     api::{Kind, kinds},
     dns,
+    manifests::settings_file,
     mcdns::Wanted,
     objects::{SYSTEM, merge, slice},
     programs,
@@ -440,9 +441,10 @@ fn check_notes(shell: &Shell, notes: &str) {
 }
 
 pub(crate) fn installed_settings(world: &World) -> Option<Value> {
-    let config = world.host().read(kinds::CONFIG_MAP, &format!("{SYSTEM}/mcdns")).ok()?;
-    let text = config["data"]["settings.yaml"].as_str().expect("a settings file");
-    Some(serde_saphyr::from_str(text).expect("valid YAML"))
+    let read = |kind, name| world.host().read(kind, &format!("{SYSTEM}/{name}")).ok();
+    let objects = [read(kinds::CONFIG_MAP, "mcdns"), read(kinds::SECRET, "mcdns-settings")];
+    let text = settings_file(&objects.into_iter().flatten().collect::<Vec<_>>())?;
+    Some(serde_saphyr::from_str(&text).expect("valid YAML"))
 }
 
 /// Runs mcdns with the account and settings that Helm installed, and gives its Service an address.
