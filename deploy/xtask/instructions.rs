@@ -26,7 +26,7 @@ const TOLERANCE: f64 = 0.03;
 /// The maximum instructions per query for the cases of `hot_path` that query names with a policy. Their goal is 1,400.
 /// `affinity`, `geoip` and `country` miss it, so their limits are up to 3 % above their measured counts.
 const CEILINGS: [(&str, f64); 5] =
-    [("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0), ("country", 1_660.0)];
+    [("weighted", 1_400.0), ("affinity", 1_500.0), ("proximity", 1_400.0), ("geoip", 1_600.0), ("country", 1_630.0)];
 
 /// These cases may take this many times the instructions of a plain query. `beside` queries plain names in a zone that
 /// also has traffic policies.

@@ -89,7 +89,8 @@ pub(crate) struct Message<'a> {
 
 impl<'a> Message<'a> {
     /// Starts with the header and the question of `request`, `question_end` octets in total.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call keeps the message in memory instead of registers")]
     pub(crate) fn start(
         out: &'a mut [u8],
         request: &[u8],
@@ -300,7 +301,8 @@ impl<'a> Message<'a> {
 
     /// Completes the header and the OPT record, and returns the length of the message. `payload` is the largest UDP
     /// message that we accept.
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "a call keeps the message in memory instead of registers")]
     pub(crate) fn finish(mut self, request: &[u8], rcode: u16, payload: u16) -> usize {
         if let Some(edns) = self.edns {
             self.put_opt(edns, rcode, payload);
