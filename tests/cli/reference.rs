@@ -84,7 +84,8 @@ const ENTRY_DEFAULTS: [(&str, &str); 12] = [
 #[test]
 fn writing_the_default_of_a_listener_changes_nothing() {
     let directory = tempfile::tempdir().expect("a directory");
-    let (file, pem) = (directory.path().join("settings.yaml"), directory.path().join("server.pem"));
+    let file = directory.path().join("settings.yaml");
+    let pem = directory.path().join("server.pem");
     fs::write(&pem, "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n").expect("a file");
     let resolve = |entry: &Value| {
         fs::write(&file, json!({"version": 1, "serve": {"listen": [entry]}}).to_string()).expect("a file");

@@ -100,8 +100,7 @@ impl SiteEntries {
     }
 
     pub(super) fn keys_in(&self, scope: Scope) -> impl Iterator<Item = &ObjectKey> {
-        // `Domain` is the first kind in the order of keys.
-        let first = ObjectKey { scope: scope.clone(), ..ObjectKey::host(ResourceKind::Domain, "", "") };
+        let first = first_key(scope.clone());
         self.in_effect.range(first..).map(|(key, _)| key).take_while(move |key| key.scope == scope)
     }
 
@@ -369,6 +368,11 @@ impl SiteEntries {
         };
         changes.entries.entry(key.clone()).or_insert(before);
     }
+}
+
+/// Returns a key that sorts before every object in a scope. `Domain` is the first kind in the order of keys.
+pub(super) fn first_key(scope: Scope) -> ObjectKey {
+    ObjectKey { scope, ..ObjectKey::host(ResourceKind::Domain, "", "") }
 }
 
 fn is_object(key: &ObjectKey) -> bool {

@@ -140,7 +140,7 @@ impl Facts {
         self.selected_sites = selected_sites;
         self.host_lists = host_lists;
         self.findings = findings;
-        self.holding_server = own_losses::holding_server(roster, &self.released).filter(|_| is_server).cloned();
+        self.holding_server = own_losses::holding_server(roster, &self.released).cloned();
         if is_server {
             self.findings.extend(registries::findings(roster));
             self.add_site_state(roster, engine, &mut remote);

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    ObjectKey, ResourceKind,
+    ObjectKey, Scope,
     report::SiteReport,
     site::{
         self, SiteName, SiteRole, StatementKey,
@@ -14,12 +14,15 @@ use mcdns_model::{
     },
 };
 
-use super::entries::find_entry;
+use super::entries::{find_entry, first_key};
 use crate::Roster;
 
 /// Returns a server that holds entries which this site has forgotten, or that may be about to. `released` has the
 /// checksums of the holds that have ended.
 pub(super) fn holding_server<'a>(roster: &'a Roster, released: &BTreeSet<String>) -> Option<&'a SiteName> {
+    if !roster.is_server() {
+        return None;
+    }
     let is_lost = |(key, statement): (&ObjectKey, &site::Statement)| match statement {
         site::Statement::Fact(Statement::Held { checksum, seen, .. }) => {
             !released.contains(checksum) && !roster.own_report().is_some_and(|own| remembers(own, key, *seen))
@@ -53,8 +56,7 @@ fn held_entries<'a>(
     report: &'a SiteReport,
     site: &'a SiteName,
 ) -> impl Iterator<Item = (&'a ObjectKey, &'a site::Statement)> {
-    // `Domain` is the first kind in the order of keys.
-    let first = StatementKey::Fact(Key::Held(site.clone(), ObjectKey::host(ResourceKind::Domain, "", "")));
+    let first = StatementKey::Fact(Key::Held(site.clone(), first_key(Scope::Host)));
     report.statements.iter().flat_map(move |shard| {
         shard.range(first.clone()..).map_while(move |(key, statement)| match key {
             StatementKey::Fact(Key::Held(of, key)) if of == site => Some((key, &**statement)),
