@@ -6,7 +6,7 @@ metadata:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.1.8"
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io

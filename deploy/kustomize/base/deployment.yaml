@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.1.8"
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -30,7 +30,7 @@ spec:
         app.kubernetes.io/instance: mcdns
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.7"
+        app.kubernetes.io/version: "0.1.8"
     spec:
       automountServiceAccountToken: true
       containers:
@@ -44,7 +44,7 @@ spec:
           value: /run/mcdns-pinned/settings.yaml
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.7
+        image: mcdns:0.1.8
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

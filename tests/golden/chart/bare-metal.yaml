@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -67,8 +67,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -151,8 +151,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -164,8 +164,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 rules:
 - apiGroups:
@@ -275,8 +275,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-team
 rules:
 - apiGroups:
@@ -309,8 +309,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -329,8 +329,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -351,8 +351,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -473,8 +473,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -494,8 +494,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -518,8 +518,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -560,8 +560,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -586,8 +586,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -677,8 +677,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.7"
-        helm.sh/chart: mcdns-0.1.7
+        app.kubernetes.io/version: "0.1.8"
+        helm.sh/chart: mcdns-0.1.8
     spec:
       automountServiceAccountToken: true
       containers:
@@ -690,7 +690,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.7
+        image: mcdns:0.1.8
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -820,8 +820,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -834,7 +834,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.7
+    image: mcdns:0.1.8
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -101,8 +101,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -114,8 +114,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 rules:
 - apiGroups:
@@ -217,8 +217,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-team
 rules:
 - apiGroups:
@@ -251,8 +251,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -271,8 +271,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -293,8 +293,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -415,8 +415,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -436,8 +436,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -457,8 +457,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -486,8 +486,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -512,8 +512,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -561,8 +561,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.7"
-        helm.sh/chart: mcdns-0.1.7
+        app.kubernetes.io/version: "0.1.8"
+        helm.sh/chart: mcdns-0.1.8
     spec:
       automountServiceAccountToken: true
       containers:
@@ -574,7 +574,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.7
+        image: mcdns:0.1.8
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -675,8 +675,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -689,7 +689,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.7
+    image: mcdns:0.1.8
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

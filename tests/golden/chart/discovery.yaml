@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -107,8 +107,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -120,8 +120,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-host-member
 rules:
 - apiGroups:
@@ -193,8 +193,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 rules:
 - apiGroups:
@@ -304,8 +304,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-team
 rules:
 - apiGroups:
@@ -338,8 +338,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-host-member
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -358,8 +358,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -378,8 +378,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -400,8 +400,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -522,8 +522,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -543,8 +543,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -564,8 +564,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -593,8 +593,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -619,8 +619,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -672,8 +672,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.7"
-        helm.sh/chart: mcdns-0.1.7
+        app.kubernetes.io/version: "0.1.8"
+        helm.sh/chart: mcdns-0.1.8
     spec:
       automountServiceAccountToken: true
       containers:
@@ -687,7 +687,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.7
+        image: mcdns:0.1.8
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -790,8 +790,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: galactic
   namespace: kube-federation-system
 reserveServiceNames: true
@@ -809,8 +809,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: host
   namespace: kube-federation-system
 spec:
@@ -829,8 +829,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -842,7 +842,7 @@ spec:
     - SOA
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
-    image: mcdns:0.1.7
+    image: mcdns:0.1.8
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -98,8 +98,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -111,8 +111,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -140,8 +140,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -166,8 +166,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -212,8 +212,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.7"
-        helm.sh/chart: mcdns-0.1.7
+        app.kubernetes.io/version: "0.1.8"
+        helm.sh/chart: mcdns-0.1.8
     spec:
       automountServiceAccountToken: false
       containers:
@@ -224,7 +224,7 @@ spec:
         env:
         - name: DEFAULT_MCDNS_SERVE_LAME_DUCK
           value: 10s
-        image: mcdns:0.1.7
+        image: mcdns:0.1.8
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -331,8 +331,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -345,7 +345,7 @@ spec:
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
     - --allow-refused
-    image: mcdns:0.1.7
+    image: mcdns:0.1.8
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

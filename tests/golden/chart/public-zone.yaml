@@ -7,8 +7,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -40,8 +40,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -61,8 +61,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -116,8 +116,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 ---
@@ -129,8 +129,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 rules:
 - apiGroups:
@@ -240,8 +240,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-team
 rules:
 - apiGroups:
@@ -274,8 +274,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -294,8 +294,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 rules:
@@ -316,8 +316,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 rules:
@@ -465,8 +465,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-self-check
   namespace: kube-federation-system
 roleRef:
@@ -486,8 +486,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 roleRef:
@@ -507,8 +507,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -536,8 +536,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-admin
   namespace: kube-federation-system
 spec:
@@ -562,8 +562,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns
   namespace: kube-federation-system
 spec:
@@ -624,8 +624,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: mcdns
         app.kubernetes.io/part-of: mcdns
-        app.kubernetes.io/version: "0.1.7"
-        helm.sh/chart: mcdns-0.1.7
+        app.kubernetes.io/version: "0.1.8"
+        helm.sh/chart: mcdns-0.1.8
     spec:
       automountServiceAccountToken: true
       containers:
@@ -637,7 +637,7 @@ spec:
           value: 10s
         - name: DEFAULT_MCDNS_SELF_CHECK_SERVICE
           value: kube-federation-system/mcdns
-        image: mcdns:0.1.7
+        image: mcdns:0.1.8
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -752,8 +752,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: mcdns-test
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
-    helm.sh/chart: mcdns-0.1.7
+    app.kubernetes.io/version: "0.1.8"
+    helm.sh/chart: mcdns-0.1.8
   name: mcdns-test
   namespace: kube-federation-system
 spec:
@@ -765,7 +765,7 @@ spec:
     - SOA
     - --table
     - --server=$(MCDNS_SERVICE_HOST)
-    image: mcdns:0.1.7
+    image: mcdns:0.1.8
     imagePullPolicy: IfNotPresent
     name: lookup
     resources:

@@ -357,7 +357,7 @@ patches:
                 "value": "/run/mcdns-pinned/settings.yaml"
               }
             ],
-            "image": "mcdns:0.1.7",
+            "image": "mcdns:0.1.8",
             "imagePullPolicy": "IfNotPresent",
             "name": "mcdns",
             "resources": {

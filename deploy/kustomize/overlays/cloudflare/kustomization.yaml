@@ -60,7 +60,7 @@ patches:
                 "value": "kube-federation-system/mcdns"
               }
             ],
-            "image": "mcdns:0.1.7",
+            "image": "mcdns:0.1.8",
             "imagePullPolicy": "IfNotPresent",
             "lifecycle": {
               "preStop": {

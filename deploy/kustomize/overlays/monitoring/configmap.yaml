@@ -84,7 +84,7 @@ metadata:
     app.kubernetes.io/instance: mcdns
     app.kubernetes.io/name: mcdns
     app.kubernetes.io/part-of: mcdns
-    app.kubernetes.io/version: "0.1.7"
+    app.kubernetes.io/version: "0.1.8"
     grafana_dashboard: "1"
   name: mcdns-dashboard
   namespace: kube-federation-system
