@@ -84,6 +84,11 @@ impl Facts {
         &self.model.reported.states
     }
 
+    /// Returns the lists that this server takes from its site's report.
+    pub fn reported_lists(&self) -> impl Iterator<Item = &ListId> {
+        self.model.reported.lists.iter()
+    }
+
     /// Returns the clusters that the inventories of this site list.
     pub fn own_readings(&self) -> BTreeMap<ClusterName, OwnReading> {
         let reading = |(name, object): (ClusterName, Arc<Object>)| {

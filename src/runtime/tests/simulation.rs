@@ -10,6 +10,7 @@ mod operations;
 mod reports;
 mod single_site;
 mod site;
+mod trace;
 mod views;
 
 use std::{
@@ -274,6 +275,7 @@ impl Simulation {
 
     fn step(&mut self, input: Input) {
         let commit = self.state.process(input, self.now);
+        trace::record(&self.state, self.now);
         assert!(!commit.failed);
         assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
         self.mirrors.commit(&commit, &self.state);

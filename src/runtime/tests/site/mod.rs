@@ -119,6 +119,7 @@ impl Server {
     pub(crate) fn process(&mut self, input: Input) -> Commit {
         let was_linked = self.state.sites().roster.is_linked();
         let commit = self.state.process(input, self.now);
+        crate::trace::record(&self.state, self.now);
         assert!(!commit.failed);
         assert!(self.state.next_deadline(self.now).is_none_or(|at| at > self.now), "the loop would spin");
         assert_eq!(self.state.sites().unconverged_inputs(), 0);

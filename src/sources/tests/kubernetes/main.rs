@@ -9,5 +9,6 @@ mod host;
 mod late_status;
 mod members;
 mod outages;
+mod timelines;
 mod traffic;
 mod turns;
