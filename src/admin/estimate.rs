@@ -12,8 +12,7 @@ use std::{
 
 use mcdns_dns::OwnerName;
 use mcdns_engine::{
-    Engine, PublishingEstimate, ReadinessTimes, Scenario, SimulatedOutcome, Simulation, Simulator, Survival,
-    UnknownLocation,
+    Engine, PublishingEstimate, Scenario, SimulatedOutcome, Simulation, Simulator, Survival, UnknownLocation, Witnesses,
 };
 use mcdns_model::{
     check::{Help, OneLine},
@@ -50,7 +49,7 @@ pub(crate) fn estimate_plans(plans: &[Plan], publishers: &[Arc<dyn Publisher>]) 
 pub(crate) fn simulate(
     mut simulator: Simulator,
     scenario: &Scenario,
-    times: &ReadinessTimes,
+    witnesses: &Witnesses,
     sites: Option<Survival>,
     destinations: &[Destination],
     views: &PublisherViews,
@@ -58,7 +57,7 @@ pub(crate) fn simulate(
     let limited = destinations.iter().filter(|one| one.publisher.budget().is_some());
     let zones: Vec<_> = limited.flat_map(|one| one.zones.iter().map(move |apex| (one, apex))).collect();
     let mut before = Vec::new();
-    let simulation = simulator.apply(scenario, times, &mut |engine| {
+    let simulation = simulator.apply(scenario, witnesses, &mut |engine| {
         before.extend(zones.iter().map(|(destination, apex)| wanted_names(engine, views, destination, apex)));
     })?;
     let mut simulation = Simulation { sites, ..simulation };

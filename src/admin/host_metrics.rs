@@ -47,7 +47,7 @@ fn collect_cluster(name: &str, cluster: &ClusterReport, now: i64, families: &mut
         counter("mcdns_source_errors_total", "Lists and watches that failed", kind.errors);
     }
     if let Some(health) = &cluster.health {
-        let ready = matches!(health.outcome, Some(mcdns_model::health::ProbeOutcome::Ready));
+        let ready = matches!(health.outcome, Some(mcdns_model::member::ProbeOutcome::Ready));
         let help = "1 while the last health probe of a member succeeded";
         families.gauge("mcdns_member_probe_ok", help).value(&[("cluster", name)], u64::from(ready));
     }

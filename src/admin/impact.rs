@@ -11,7 +11,7 @@ use mcdns_model::{
     ClusterName, ObjectRef, RecordId, Timestamp,
     check::Severity,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
-    health::ClusterPhase,
+    member::ClusterPhase,
     traffic::{PoolState, Wording},
     units::clock_time,
 };

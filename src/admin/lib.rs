@@ -67,7 +67,6 @@ use std::{
     net::{SocketAddr, TcpListener},
     sync::{Arc, Mutex, PoisonError},
     thread,
-    time::Duration,
 };
 
 use axum::http::StatusCode;
@@ -114,10 +113,6 @@ pub struct Admin {
     pub host: Option<Delegate>,
     /// The zones that accept updates or are signed online.
     pub authority: Arc<Authority>,
-    /// The time that probes take to make a failed member unready, for simulations.
-    pub until_unready: Duration,
-    /// The timeout of the probe that follows a member's failed check, for simulations. `None` if there is no such probe.
-    pub probe_timeout: Option<Duration>,
     /// The entries of `publish.to`, for the estimates of simulations.
     pub destinations: Vec<Destination>,
     /// The view that each publisher writes.
@@ -155,8 +150,6 @@ impl Admin {
             access: Access::default(),
             host: None,
             authority: Arc::default(),
-            until_unready: Duration::ZERO,
-            probe_timeout: None,
             destinations: Vec::new(),
             publisher_views: PublisherViews::default(),
             selection: objects::Selection::default(),

@@ -16,8 +16,8 @@ use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
     check::{Finding, Help, shorten},
     collections::CollectBTree as _,
-    health::Health,
     help,
+    member::Health,
 };
 use mcdns_runtime::{Problem, SourceId, mark_repeats};
 use serde::{Deserialize, Serialize};

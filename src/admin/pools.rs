@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use mcdns_engine::{CheckState, ClusterState};
+use mcdns_engine::ClusterState;
 use mcdns_model::{
     Timestamp,
     collections::CollectBTree as _,
-    health::{ClusterPhase, Health},
+    member::{CheckState, ClusterPhase, Health},
 };
 use mcdns_runtime::{State, now};
 use serde::{Deserialize, Serialize};
@@ -242,33 +242,30 @@ fn status_of_ready(cluster: &ClusterSummary) -> ClusterStatus {
 }
 
 fn read_clusters(state: &State) -> (Vec<ClusterSummary>, Vec<DrainSummary>) {
-    let summary = |name: &str, cluster: &ClusterState| {
-        let condition = cluster.fact().ready.as_ref().or(cluster.fact().offline.as_ref());
-        ClusterSummary {
-            name: name.to_owned(),
-            status: ClusterStatus::of(cluster.phase),
-            health: match cluster.health {
-                Health::Ready => "Ready",
-                Health::NotReady => "NotReady",
-                Health::Unknown => "Unknown",
-            }
-            .to_owned(),
-            reason: condition.and_then(|condition| condition.reason.as_deref()).map(str::to_owned),
-            unready_since: None,
-            check: MemberCheck::of(cluster),
-            cordoned: cluster.cordoned,
-            cordon_overridden: state.engine().facts().asked_cordons().contains_key(name),
-            cordon_reason: cordon::reason(name, cluster, state.sites()),
-            same_as: cordon::uncordoned_twins(state.engine(), name),
-            region: cluster.locality.region.as_deref().map(str::to_owned),
-            availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),
-            share: 0.0,
-            records: 0,
-            records_down: 0,
-            workloads: ClusterWorkloads::default(),
-            drains: Vec::new(),
-            view: None,
+    let summary = |name: &str, cluster: &ClusterState| ClusterSummary {
+        name: name.to_owned(),
+        status: ClusterStatus::of(cluster.phase),
+        health: match cluster.health {
+            Health::Ready => "Ready",
+            Health::NotReady => "NotReady",
+            Health::Unknown => "Unknown",
         }
+        .to_owned(),
+        reason: cluster.conditions.reason().map(ToString::to_string),
+        unready_since: None,
+        check: MemberCheck::of(cluster),
+        cordoned: cluster.cordoned,
+        cordon_overridden: state.engine().facts().asked_cordons().contains_key(name),
+        cordon_reason: cordon::reason(name, cluster, state.sites()),
+        same_as: cordon::uncordoned_twins(state.engine(), name),
+        region: cluster.locality.region.as_deref().map(str::to_owned),
+        availability_zones: cluster.locality.availability_zones.iter().map(ToString::to_string).collect(),
+        share: 0.0,
+        records: 0,
+        records_down: 0,
+        workloads: ClusterWorkloads::default(),
+        drains: Vec::new(),
+        view: None,
     };
     let clusters = state.engine().facts().cluster_states().map(|(name, cluster)| summary(name, cluster)).collect();
     (clusters, DrainSummary::all(state.engine(), Some(now())))

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use mcdns_dns::Ttl;
-use mcdns_engine::{Engine, ReadinessTimes, Scenario, Simulation, Simulator};
+use mcdns_engine::{Engine, Scenario, Simulation, Simulator};
 use mcdns_model::units::TimeSpan;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -116,13 +116,11 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
         });
         simulator = read.await?;
     }
-    let Admin { until_unready, probe_timeout, .. } = *admin;
-    let times = ReadinessTimes { until_unready, probe_timeout, ..ReadinessTimes::default() };
     let destinations = admin.destinations.clone();
     let views = admin.publisher_views.clone();
     let simulation = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        topology.simulate(*simulator, &scenario, times, &destinations, &views)
+        topology.simulate(*simulator, &scenario, &destinations, &views)
     });
     let simulation = simulation.await.map_err(|_| ApiError::internal())?;
     simulation.map_err(|unknown| ApiError::of(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))

@@ -6,19 +6,17 @@
 
 use std::sync::Arc;
 
-use mcdns_engine::{PublisherSurvival, ReadinessTimes, Scenario, Simulation, Simulator, Survival, UnknownLocation};
+use mcdns_engine::{PublisherSurvival, Scenario, Simulation, Simulator, Survival, UnknownLocation, Witnesses};
 use mcdns_model::{
     Resource, Timestamp,
     collections::{SortedMap, StableSort as _},
     level_label,
+    member::Witness,
     report::SiteReport,
     site::{Contact, Link, SiteName, SiteRole, operations::Publication},
 };
 use mcdns_publish::{Destination, PublisherViews};
-use mcdns_sites::{
-    Sites,
-    transport::{OVERDUE, SILENCE},
-};
+use mcdns_sites::Sites;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -258,7 +256,6 @@ impl Topology {
         &self,
         simulator: Simulator,
         scenario: &Scenario,
-        mut times: ReadinessTimes,
         destinations: &[Destination],
         views: &PublisherViews,
     ) -> Result<Simulation, UnknownLocation> {
@@ -266,28 +263,24 @@ impl Topology {
             Scenario::Fail { clusters, regions } if !self.0.is_empty() => Some(self.survival(clusters, regions)),
             _ => None,
         };
-        if let Some(sites) = &sites {
-            self.add_times_of_sites(&mut times, &sites.lost);
-        }
-        estimate::simulate(simulator, scenario, &times, sites, destinations, views)
+        let witnesses = sites.as_ref().map_or_default(|sites| self.witnesses(&sites.lost));
+        estimate::simulate(simulator, scenario, &witnesses, sites, destinations, views)
     }
 
-    /// Adds how soon the members of the `lost` sites and of agents become unready.
-    fn add_times_of_sites(&self, times: &mut ReadinessTimes, lost: &[String]) {
+    /// Returns what would notice the loss of the members of the `lost` sites and of agents.
+    fn witnesses(&self, lost: &[String]) -> Witnesses {
+        let mut witnesses = Witnesses::new();
         for SiteLocation { summary: site, .. } in &self.0 {
-            let time = if lost.contains(&site.name) {
-                OVERDUE
+            let witness = if lost.contains(&site.name) {
+                Witness::LostSite
             } else if site.is_server() {
                 continue;
             } else {
-                // An agent does not probe the checks.
-                times.until_unready
+                Witness::OtherProber
             };
-            times.unprobed.extend(site.clusters.iter().map(|cluster| (cluster.as_str().into(), time)));
+            witnesses.extend(site.clusters.iter().map(|cluster| (cluster.as_str().into(), witness)));
         }
-        if !lost.is_empty() {
-            times.until_unready = times.until_unready.max(SILENCE);
-        }
+        witnesses
     }
 
     fn survival(&self, clusters: &[String], regions: &[String]) -> Survival {
@@ -331,8 +324,6 @@ impl Topology {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn server(name: &str, region: Option<&str>, publishers: &[(&str, &str)]) -> SiteLocation {
@@ -386,11 +377,8 @@ mod tests {
             site.summary.clusters = vec![site.summary.name.clone()];
         }
         sites[2].summary.role = "agent".to_owned();
-        let until_unready = Duration::from_secs(20);
-        let mut times = ReadinessTimes { until_unready, ..ReadinessTimes::default() };
-        Topology(sites.into()).add_times_of_sites(&mut times, &["ohio".to_owned()]);
-        assert_eq!(times.unprobed, [("factory".into(), until_unready), ("ohio".into(), OVERDUE)].into());
-        assert_eq!(times.until_unready, SILENCE);
+        let witnesses = Topology(sites.into()).witnesses(&["ohio".to_owned()]);
+        assert_eq!(witnesses, [("factory".into(), Witness::OtherProber), ("ohio".into(), Witness::LostSite)].into());
     }
 
     #[test]

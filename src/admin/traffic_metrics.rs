@@ -1,7 +1,7 @@
 //! Metrics of traffic policies, member checks and drains.
 
-use mcdns_engine::{CheckState, TrafficCounts, TrafficEventKind};
-use mcdns_model::{ClusterName, collections::SortedMap, traffic::DrainPhase};
+use mcdns_engine::{TrafficCounts, TrafficEventKind};
+use mcdns_model::{ClusterName, collections::SortedMap, member::CheckState, traffic::DrainPhase};
 use mcdns_runtime::{Commit, State, now};
 
 use crate::{

@@ -15,6 +15,7 @@ use mcdns_engine::{EmptyLevels, StatusEntries};
 use mcdns_model::{
     LabelOperator,
     discovery::{KarmadaMembers, SourceKind},
+    member::HealthMode,
     site::{CopyMode, SiteRole},
     view::AddressRange,
 };
@@ -25,8 +26,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
 use crate::{
-    HealthMode, KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, discovery, dnssec,
-    keys, kubernetes, listeners,
+    KeyType, LOG_FORMATS, NamePattern, OWN_GROUP, SkyDnsZones, UserSettings, clients, discovery, dnssec, keys,
+    kubernetes, listeners,
     parse::{self, ParseError},
     probes, publish, server, site, skydns, traces, transfer, updates, views,
 };

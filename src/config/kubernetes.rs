@@ -2,8 +2,10 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use mcdns_model::member::{HealthMode, HealthOptions};
+
 use super::{
-    Flags,
+    Flags, Settings,
     field::Field,
     layers::{Layers, Setting, flag},
     parse::{self, ParseError},
@@ -17,17 +19,6 @@ pub const LONGEST_LEASE: Duration = Duration::from_mins(2);
 /// The minimum of `writesPerSecond`. At a lower rate, the health of member clusters would be written too late for other
 /// replicas to use it.
 pub(super) const LOWEST_WRITE_RATE: u32 = 10;
-
-/// Who maintains the status of KubeFedClusters.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum HealthMode {
-    /// mcdns maintains it, unless another program such as KubeFed has written it within three health check periods.
-    Auto,
-    /// mcdns maintains it.
-    Own,
-    /// Another program maintains it.
-    Observe,
-}
 
 /// `sources.kubernetes`, except the settings that also apply to a federation directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,21 +54,25 @@ pub struct KubernetesSettings {
     pub writes_per_second: Setting<u32>,
 }
 
-impl KubernetesSettings {
-    /// The longest time that probes take to make a failed member unready.
-    pub fn until_unready(&self) -> Duration {
-        self.period.value.saturating_mul(self.failure_threshold.value).saturating_add(self.timeout.value)
-    }
-
-    /// The timeout of the probes that decide the readiness of members; `None` if another program decides it.
-    pub fn probe_timeout(&self) -> Option<Duration> {
-        (self.mode.value != HealthMode::Observe).then_some(self.timeout.value)
+impl Settings {
+    /// Returns the values of `sources.kubernetes.health`.
+    pub fn health_options(&self) -> HealthOptions {
+        let kubernetes = &self.kubernetes;
+        HealthOptions {
+            mode: kubernetes.mode.value,
+            period: kubernetes.period.value,
+            timeout: kubernetes.timeout.value,
+            failure_threshold: kubernetes.failure_threshold.value,
+            success_threshold: kubernetes.success_threshold.value,
+            grace_seconds: i64::try_from(self.grace.value.as_secs()).unwrap_or(i64::MAX),
+        }
     }
 }
 
 /// Reads `sources.kubernetes`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>, flags: &Flags) -> KubernetesSettings {
     let (health, lease) = (&section.health, &section.lease);
+    let defaults = HealthOptions::default();
     KubernetesSettings {
         enabled: layers.optional(&section.enabled, None),
         kubeconfig: layers.optional(&section.kubeconfig, flag("--kubeconfig", flags.kubeconfig.clone())),
@@ -87,12 +82,11 @@ pub(super) fn read(layers: &mut Layers<'_>, section: &Field<schema::Kubernetes>,
             false,
             flag("--host-only", flags.host_only.then_some(true)),
         ),
-        mode: layers.value(&health.mode, HealthMode::Auto),
-        // Periods and thresholds are KubeFed's (`clusterHealthCheck` of its KubeFedConfig).
-        period: layers.value(&health.period, Duration::from_secs(10)),
-        timeout: layers.value(&health.timeout, Duration::from_secs(3)),
-        failure_threshold: layers.value(&health.failure_threshold, 3),
-        success_threshold: layers.value(&health.success_threshold, 1),
+        mode: layers.value(&health.mode, defaults.mode),
+        period: layers.value(&health.period, defaults.period),
+        timeout: layers.value(&health.timeout, defaults.timeout),
+        failure_threshold: layers.value(&health.failure_threshold, defaults.failure_threshold),
+        success_threshold: layers.value(&health.success_threshold, defaults.success_threshold),
         lease_name: layers.value(&lease.name, "mcdns".to_owned()),
         lease_identity: layers.optional(&lease.identity, None),
         lease_duration: layers.value(&lease.duration, Duration::from_secs(15)),

@@ -89,7 +89,7 @@ pub use discovery::{DiscoverySettings, KarmadaSettings};
 pub use dnssec::{DnssecSettings, KeyType};
 pub use installed::discovery_options_in;
 pub use installed::{InstalledSite, installed_site};
-pub use kubernetes::{HealthMode, KubernetesSettings, LONGEST_LEASE};
+pub use kubernetes::{KubernetesSettings, LONGEST_LEASE};
 pub use layers::{Origin, Setting};
 pub use nacos::{NacosServer, NacosSettings};
 pub use probes::{ProbeSettings, is_vantage_point};

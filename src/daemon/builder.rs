@@ -91,8 +91,6 @@ impl Builder {
         let components = Components { setup, ..Components::default() };
         admin.access = access;
         admin.selection = mcdns_admin::objects::Selection::new(settings);
-        admin.until_unready = settings.kubernetes.until_unready();
-        admin.probe_timeout = settings.kubernetes.probe_timeout();
         admin.metrics.add(move |families| {
             let labels = [("version", env!("CARGO_PKG_VERSION")), ("commit", program.commit)];
             families.gauge("mcdns_build_info", "Always 1; the labels identify the build").value(&labels, 1);

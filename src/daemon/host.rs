@@ -80,7 +80,7 @@ pub(super) async fn add(
     if !kubernetes.host_only.value {
         let handle = source.handle().clone();
         controller.renew_health_with(move || Box::pin(handle.renew_health()));
-        builder.components.subscribers.push(Box::new(FailedChecks(source.handle().clone())));
+        builder.components.subscribers.push(Box::new(WantedProbes(source.handle().clone())));
         let members = Arc::new(Members { handle: source.handle().clone(), namespace: namespace.clone() });
         builder.admin.selection.members.kubernetes = Some(source.handle().clone());
         let (reports, endpoints) =
@@ -160,13 +160,13 @@ fn host_event(batch: Option<KubernetesBatch>, report: &Report) -> HostEvent {
     HostEvent::Batch(batch.standings, batch.verdicts, Progress { host, whole, complete: stands, unread })
 }
 
-/// Tells the Kubernetes source which members' checks have turned from passing to failing.
-struct FailedChecks(Arc<Handle>);
+/// Asks the Kubernetes source for the probes of API servers that the engine wants.
+struct WantedProbes(Arc<Handle>);
 
-impl Subscriber for FailedChecks {
+impl Subscriber for WantedProbes {
     fn commit(&mut self, commit: &Commit, _state: &State) {
-        for cluster in &commit.traffic.failed_checks {
-            self.0.note_failed_check(cluster.clone());
+        for cluster in commit.updates.iter().flat_map(|update| &update.wanted_probes) {
+            self.0.suspect(cluster.clone());
         }
     }
 }

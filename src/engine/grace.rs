@@ -20,7 +20,7 @@ pub(crate) fn keep_addresses(new: &mut Vec<LoadBalancerItem>, previous: &[LoadBa
 impl Options {
     /// Returns the end of the grace period that began at `since`, while that period runs.
     pub(crate) fn grace_end(&self, since: Timestamp, now: Option<Timestamp>) -> Option<Timestamp> {
-        let end = since.plus_seconds(self.grace_seconds);
+        let end = since.plus_seconds(self.health.grace_seconds);
         (now? < end).then_some(end)
     }
 }

@@ -47,7 +47,7 @@ mod wire;
 
 pub use condition::RecordCondition;
 pub use engine::{Engine, Memory, ReleasePreview, ReleasedName};
-pub use facts::{CORDON_ANNOTATION, CheckState, ClusterCheck, ClusterState, Facts, OwnReading};
+pub use facts::{CORDON_ANNOTATION, ClusterState, Facts, OwnReading};
 pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, SharedHolds};
 pub use inspect::{
     AddressExplanation, ClusterEntry, ClusterExplanation, CurrentPin, DrainReport, Explanation, Inspector, NameRouting,
@@ -65,8 +65,8 @@ pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};
 pub use report::{LevelRouting, StepExplanation};
 pub use simulation::{
-    Detection, MemberChecks, PublisherSurvival, PublishingEstimate, ReadinessTimes, Scenario, SimulatedCheck,
-    SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival, UncheckedWarning, UnknownLocation,
+    Detection, MemberChecks, PublisherSurvival, PublishingEstimate, Scenario, SimulatedCheck, SimulatedName,
+    SimulatedOutcome, Simulation, Simulator, Survival, UncheckedWarning, UnknownLocation, Witnesses,
 };
 pub use store::{Remote, RemoteCluster, RemoteEntry, RemoteHold, SiteServers};
 pub use traffic::{

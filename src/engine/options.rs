@@ -10,6 +10,7 @@ use mcdns_dns::{OwnerName, Rrset, Serial, Soa, Ttl};
 use mcdns_model::{
     LabelSelector,
     discovery::{DiscoveryOptions, SYSTEM_NAMESPACE},
+    member::HealthOptions,
     traffic::ProbeLimits,
     view::View,
 };
@@ -69,8 +70,8 @@ pub struct TrafficOptions {
 pub struct Options {
     /// Namespace of Domains and KubeFedClusters; others are ignored.
     pub system_namespace: Arc<str>,
-    /// Seconds for which an unready cluster keeps its targets.
-    pub grace_seconds: i64,
+    /// How members are probed, and how long an unready one keeps its targets.
+    pub health: HealthOptions,
     /// What happens to a level without targets.
     pub empty_levels: EmptyLevels,
     /// Which clusters a record's status lists.
@@ -174,7 +175,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             system_namespace: SYSTEM_NAMESPACE.into(),
-            grace_seconds: 60,
+            health: HealthOptions::default(),
             empty_levels: EmptyLevels::Climb,
             status_entries: StatusEntries::All,
             advertise: Vec::new(),

@@ -8,12 +8,12 @@ pub mod discovery;
 pub mod endpoint;
 pub mod export;
 pub mod geography;
-pub mod health;
 pub mod hold;
 pub mod holders;
 mod identity;
 mod interner;
 mod inventories;
+pub mod member;
 mod named_enum;
 mod objects;
 pub mod proxy;
@@ -40,7 +40,7 @@ pub use inventories::Inventories;
 pub use objects::{
     ClusterFact, ClusterSelection, Condition, ConditionStatus, DomainFact, DomainRules, Endpoint, EndpointEntry,
     EndpointsFact, ForeignRrset, HostAddressesFact, IngressRecordFact, InvalidRule, LabelOperator, LabelRequirement,
-    LabelSelector, LoadBalancerItem, Locality, MemberFacts, NamespaceRule, NodeFact, PlacementFact, ProbeFailure,
-    RESTORE_LABEL, Readiness, Restored, Routing, ServiceRecordFact, Unreadable, level_label,
+    LabelSelector, LoadBalancerItem, Locality, MemberFacts, NamespaceRule, NodeFact, PlacementFact, RESTORE_LABEL,
+    Restored, Routing, ServiceRecordFact, Unreadable, level_label,
 };
 pub use resource::{InventoryReport, Object, Observation, Resource, UNCOUNTED_BACKEND};

@@ -35,7 +35,7 @@ use mcdns_model::{
 use mcdns_publish::ZoneReport;
 use mcdns_serve::{Dnstap, DnstapOutput, Listener, PolicyStore, Server};
 use mcdns_sources::{
-    kubernetes::{ClusterReport, HealthMode, HealthReport, KindReport, Report, Validity},
+    kubernetes::{ClusterReport, HealthReport, KindReport, Report, Validity},
     objects::{Rights, source_names},
 };
 
@@ -353,7 +353,7 @@ async fn the_metrics_of_the_manual_are_those_of_the_program() {
 }
 
 fn health() -> HealthReport {
-    let (mode, why) = (HealthMode::Own, String::new());
+    let (mode, why) = (mcdns_model::member::HealthMode::Own, String::new());
     HealthReport { mode, why, outcome: None, probed: None, written_counts: false }
 }
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use mcdns_engine::{CheckState, WorkloadState};
+use mcdns_engine::WorkloadState;
 use mcdns_model::{
     check::{Cause, OneLine, Severity},
-    health::describe_reason,
+    member::{CheckState, describe_reason},
 };
 use mcdns_runtime::{Problem, now, plural};
 

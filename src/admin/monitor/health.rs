@@ -8,11 +8,11 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{ClusterCheck, ClusterState, PoolRole, PoolUsage, RecordHealth, RecordUsage, WorkloadState};
+use mcdns_engine::{ClusterState, PoolRole, PoolUsage, RecordHealth, RecordUsage, WorkloadState};
 use mcdns_model::{
     ClusterName, RecordId, Timestamp,
     collections::SortedMap,
-    health::ClusterPhase,
+    member::{ClusterCheck, ClusterPhase},
     traffic::{PoolId, PoolState},
 };
 use mcdns_runtime::{Commit, State};
@@ -166,12 +166,11 @@ impl Health {
                     Some(before_restart.or_else(|| transition_time(state, now)).unwrap_or(now))
                 }
             };
-            let condition = state.fact().ready.as_ref().or(state.fact().offline.as_ref());
             let cluster = ClusterHealth {
                 region: state.locality.region.as_deref().map(Arc::from),
                 phase: state.phase,
                 unready_since,
-                reason: condition.and_then(|condition| condition.reason.clone()),
+                reason: state.conditions.reason().cloned(),
                 cordon_reason: crate::cordon::reason(name, state, server.sites()),
                 has_been_ready: is_ready || known.is_some_and(|known| known.has_been_ready),
                 check: state.check.clone(),
@@ -211,7 +210,7 @@ impl Health {
 
 /// When the Ready condition of a cluster last changed, unless that time is unknown or in the future.
 fn transition_time(cluster: &ClusterState, now: Timestamp) -> Option<Timestamp> {
-    cluster.fact().readiness().since.filter(|since| since.0 > 0 && *since <= now)
+    cluster.since.filter(|since| since.0 > 0 && *since <= now)
 }
 
 impl TrackedRecord {

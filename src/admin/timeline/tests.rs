@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use mcdns_engine::{PoolUsage, RecordHealth, WorkloadState};
-use mcdns_model::{NamespacedName, RecordId, RecordKind, health::ClusterPhase, traffic::PoolState};
+use mcdns_model::{NamespacedName, RecordId, RecordKind, member::ClusterPhase, traffic::PoolState};
 use proptest::prelude::*;
 
 use super::{query::Filter, *};

@@ -9,12 +9,12 @@ use mcdns_admin::{
     overview::{ClusterStatus, ClusterSummary},
 };
 use mcdns_crds::KubeFedCluster;
-use mcdns_engine::{CheckState, ClusterCheck, ClusterState, Engine};
+use mcdns_engine::{ClusterState, Engine};
 use mcdns_model::{
     ClusterName, Inventory, LoadBalancerItem, RecordId, Timestamp,
     check::{FindingCode, OneLine},
     collections::{SortedMap, SortedSet},
-    health::{Health, describe_reason},
+    member::{CheckState, ClusterCheck, Health, describe_reason},
 };
 use mcdns_runtime::now;
 use serde::Serialize;
@@ -224,7 +224,7 @@ fn row(name: &str, state: &ClusterState, live: Option<&KubeFedCluster>, usage: &
     let condition = |kind: &str| conditions.into_iter().flatten().find(|condition| condition.kind == kind);
     let health_condition = condition("Ready").or_else(|| condition("Offline"));
     let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
-    let mut reason = fact.ready.as_ref().or(fact.offline.as_ref()).and_then(|condition| condition.reason.as_deref());
+    let mut reason = state.conditions.reason().map(|reason| &**reason);
     let mut message = health_condition.and_then(|condition| non_empty(&condition.message));
     if state.health == Health::Ready
         && let Some((condition, why)) = fact.unreadable_conditions().next()

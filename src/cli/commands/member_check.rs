@@ -3,8 +3,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Error, Result, ensure};
-use mcdns_engine::CheckState;
-use mcdns_model::{ObjectKey, Resource, command, help, steering::Target, traffic::CheckUrl};
+use mcdns_model::{ObjectKey, Resource, command, help, member::CheckState, steering::Target, traffic::CheckUrl};
 use mcdns_sources::{hosts::HostsFile, inputs::hosts_file, resolver::Resolver};
 
 use super::single_thread_runtime;

@@ -6,9 +6,7 @@ use anyhow::Result;
 use http::Method;
 use mcdns_admin::{Topology, describe_estimates};
 use mcdns_daemon::publishers::{destinations, publisher_views};
-use mcdns_engine::{
-    Engine, ReadinessTimes, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival,
-};
+use mcdns_engine::{Engine, Scenario, SimulatedName, SimulatedOutcome, Simulation, Simulator, Survival};
 use mcdns_model::{ClusterName, check::OneLine, command, help};
 use mcdns_sites::Sites;
 
@@ -65,18 +63,7 @@ pub(super) fn simulate(arguments: &Simulate, settings: &Settings, output: Output
 /// Simulates without a server, with the publishers of the settings.
 pub(super) fn offline(engine: &Engine, sites: &Sites, scenario: &Scenario, settings: &Settings) -> Result<Simulation> {
     let (destinations, _) = destinations(settings);
-    let times = ReadinessTimes {
-        until_unready: settings.kubernetes.until_unready(),
-        probe_timeout: settings.kubernetes.probe_timeout(),
-        ..ReadinessTimes::default()
-    };
-    Ok(Topology::of(sites).simulate(
-        Simulator::new(engine),
-        scenario,
-        times,
-        &destinations,
-        &publisher_views(settings),
-    )?)
+    Ok(Topology::of(sites).simulate(Simulator::new(engine), scenario, &destinations, &publisher_views(settings))?)
 }
 
 /// Prints the affected names, and a summary that begins with `cause` and the pools.

@@ -27,7 +27,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     check::Finding,
     collections::SortedSet,
-    health::Verdict,
+    member::Verdict,
     site::{StatementKey, config},
 };
 use mcdns_runtime::{

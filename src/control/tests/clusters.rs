@@ -14,7 +14,7 @@ use mcdns_crds::{
 use mcdns_dns::Serial;
 use mcdns_model::{
     ClusterName, ConditionStatus, NamespacedName, Timestamp,
-    health::{Verdict, VerdictCondition},
+    member::{Verdict, VerdictCondition},
 };
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault};

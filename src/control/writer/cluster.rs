@@ -11,7 +11,7 @@ use std::time::Duration;
 use mcdns_crds::{Condition, Standing, StandingKey, StandingKind, resources::CLUSTERS};
 use mcdns_model::{
     ClusterName, ConditionStatus, Unreadable,
-    health::{Verdict, VerdictCondition},
+    member::{Verdict, VerdictCondition},
 };
 use serde::Serialize;
 use serde_json::{Value, json};

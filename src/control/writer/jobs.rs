@@ -18,7 +18,7 @@ use mcdns_crds::{
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     check::{Finding, Reason, causes},
-    health::Verdict,
+    member::Verdict,
 };
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};

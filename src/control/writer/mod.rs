@@ -65,7 +65,7 @@ use mcdns_crds::{
     resources::{ENDPOINTS, EXTERNAL_DNS_ENDPOINTS},
 };
 use mcdns_dns::Serial;
-use mcdns_model::{ClusterName, NamespacedName, RecordId, health::Verdict};
+use mcdns_model::{ClusterName, NamespacedName, RecordId, member::Verdict};
 use tokio::{
     sync::{Notify, watch},
     task::JoinHandle,

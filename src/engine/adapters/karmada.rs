@@ -16,7 +16,7 @@ use mcdns_model::{
     ClusterName, Inventory, NamespacedName, Resource, ResourceKind, Scope, Timestamp, WorkloadKind, WorkloadRef,
     discovery::{HostBackends, IngressFact, KarmadaBinding, KarmadaFact, ServiceType, SourceKind, normal_host},
     export::{EndpointCount, Export, Forwarding, Path},
-    health::Health,
+    member::{Evidence, Health},
 };
 
 use super::view::View;
@@ -189,7 +189,7 @@ impl<'a> Bound<'a> {
             let needs_address = !self.export(view, cluster).addresses.is_empty();
             return !self.binding.placed.iter().filter(|other| !self.lacks_workloads(other)).any(|other| {
                 let export = self.export(view, other);
-                view.cluster(other).is_some_and(|other| Health::from_readiness(other.readiness()) == Health::Ready)
+                view.cluster(other).is_some_and(|other| Evidence::of(other).health() == Health::Ready)
                     && is_ready(&export)
                     && !(needs_address && export.addresses.is_empty())
             });

@@ -7,13 +7,13 @@ use std::{collections::BTreeSet, iter::successors, net::IpAddr, sync::Arc};
 use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
+    member::CheckState,
     steering::Target,
     traffic::{AddressVerdict, CheckUrl, Probe},
 };
 
 use super::{Engine, check_inputs::CheckInput};
 use crate::{
-    facts::CheckState,
     inspect::Inspector,
     store::{Lookup, OwnTarget},
     traffic::Traffic,
@@ -50,9 +50,6 @@ impl Engine {
         let result = review.evaluate(&self.inspect(), member, &before.url);
         let (state, reason) = result.unwrap_or_else(|reason| (CheckState::Invalid, reason));
         let check = before.after(state, reason);
-        if check.has_turned && !before.has_turned {
-            self.traffic.note_failed_check(member.clone());
-        }
         self.facts.set_check(member, check);
         review
     }

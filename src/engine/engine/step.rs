@@ -179,6 +179,7 @@ impl Engine {
         let inspector = Inspector::new(&self.facts, self.guard.read(&self.facts), &self.traffic, &self.layers);
         self.checks.note_changes(&inspector, &update.changes);
         update.host_names_changed |= self.review_checks();
+        update.wanted_probes = self.facts.take_wanted_probes();
         Update { exporters: self.facts.take_changed_exporters(), asked: self.facts.take_remote_change(), ..update }
     }
 }

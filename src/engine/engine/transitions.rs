@@ -3,7 +3,7 @@
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
-use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, health::ClusterPhase, traffic::Family};
+use mcdns_model::{ClusterName, Observation, RecordId, Resource, ResourceKind, member::ClusterPhase, traffic::Family};
 
 use crate::{
     facts::Facts,

@@ -12,12 +12,11 @@ use std::{
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
-    health::{ClusterPhase, Health, ReadinessAt},
+    member::{CheckState, ClusterCheck, ClusterPhase, Conditions, Evidence, Health, Judgement},
     site::SiteName,
 };
 use mcdns_zone::Levels;
 
-use super::{CheckState, ClusterCheck};
 use crate::{
     adapters::Placement,
     options::Options,
@@ -29,8 +28,16 @@ use crate::{
 pub struct ClusterState {
     /// Its entry in the inventory.
     pub object: Arc<Object>,
-    /// Its health, as the host reports it.
+    /// The conditions in effect, which may differ from those in the entry.
+    pub conditions: Conditions,
+    /// Whether it is Ready.
     pub health: Health,
+    /// When its health last changed, according to the conditions.
+    pub since: Option<Timestamp>,
+    /// When its current outage began.
+    pub(crate) unready_since: Option<Timestamp>,
+    /// See [`Judgement::wants_probe`].
+    wants_probe: bool,
     /// Whether its targets are used in answers, given its health, its check and its cordon.
     pub phase: ClusterPhase,
     /// The member's check, if it has one.
@@ -64,6 +71,8 @@ pub(crate) struct Clusters {
     pub(crate) ordered_cordons: BTreeMap<ClusterName, bool>,
     /// The host names that the checks of the members need resolved.
     pub(crate) check_hosts: BTreeSet<Arc<str>>,
+    /// The members that have begun to want a probe since the last update.
+    pub(super) wanted_probes: BTreeSet<ClusterName>,
     /// Set if the state of a check has changed since the last refresh.
     pub(super) refresh_at: Option<Timestamp>,
 }
@@ -76,6 +85,11 @@ impl ClusterState {
             Resource::Cluster(fact) => fact,
             _ => &EMPTY,
         }
+    }
+
+    /// Returns its inventory entry as if these conditions were written there.
+    pub(crate) fn entry_with(&self, conditions: Conditions) -> Arc<Object> {
+        Arc::new(self.object.with_resource(Resource::Cluster(self.fact().with_conditions(conditions).into())))
     }
 
     /// Whether it has an outage: it is not Ready, or has just returned and still fails its check.
@@ -124,37 +138,40 @@ impl Clusters {
     ) -> (Vec<ClusterName>, bool) {
         let mut states = SortedMap::new();
         let mut last_localities = SortedMap::new();
-        for (name, object) in &model.cluster_entries(&options.system_namespace) {
-            let Resource::Cluster(cluster) = &object.resource else { continue };
-            let readiness = cluster.readiness();
-            let health = Health::from_readiness(readiness);
-            if health == Health::Ready {
-                self.first_unready.remove(name);
-            } else if let Some(now) = now {
-                // Keep the earliest time: a refresh must not restart the grace period, and the clock may be set back.
-                let first = self.first_unready.entry(name.clone()).or_insert(now);
-                *first = now.min(*first);
+        for (name, entry) in &model.cluster_entries(&options.system_namespace) {
+            let Some(evidence) = entry.evidence() else { continue };
+            let cluster = evidence.entry;
+            let cordoned = self.review_cordon(name, cluster);
+            let before = self.states.get(name);
+            let previous_check = before.and_then(|state| state.check.as_ref());
+            let check = cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check));
+            let first_unready = self.first_unready.remove(name);
+            let evidence = Evidence { check: check.as_ref(), is_cordoned: cordoned, first_unready, ..evidence };
+            let Judgement { conditions, health, phase, since, first_unready, unready_since, wants_probe } =
+                evidence.judge(&options.health, now);
+            debug_assert!(phase.end().is_none_or(|end| now < Some(end)), "{name}: {phase:?} would end at once");
+            self.first_unready.extend(first_unready.map(|time| (name.clone(), time)));
+            if wants_probe && !before.is_some_and(|state| state.wants_probe) {
+                self.wanted_probes.insert(name.clone());
             }
-            let first_unready = self.first_unready.get(name).copied();
             let nodes = if model.reported.elsewhere.contains(name) { None } else { model.members.get(name) };
             let mut locality = Locality::of_cluster(cluster, nodes);
             if health != Health::Ready && locality.written_region.is_none() {
                 // KubeFed omits the locality of a cluster that it cannot reach, so keep the last known one.
-                let before = self.states.get(name).map(|state| &state.locality);
-                let known = before.or_else(|| self.last_localities.get(name));
+                let known = before.map(|state| &state.locality).or_else(|| self.last_localities.get(name));
                 if let Some(last) = known.filter(|last| last.written_region.is_some()) {
                     locality = last.clone();
                     last_localities.insert(name.clone(), last.clone());
                 }
             }
-            let cordoned = self.review_cordon(name, cluster);
-            let previous_check = self.states.get(name).and_then(|state| state.check.as_ref());
-            let check = cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check));
-            let at = ReadinessAt { readiness, first_unready, now, grace_seconds: options.grace_seconds };
             let state = ClusterState {
-                object: object.clone(),
+                object: entry.object.clone(),
+                conditions,
                 health,
-                phase: if cordoned { ClusterPhase::Cordoned } else { phase(cluster, at, check.as_ref()) },
+                since,
+                unready_since,
+                wants_probe,
+                phase,
                 check,
                 cordoned,
                 locality,
@@ -183,16 +200,6 @@ impl Clusters {
     /// When the first phase ends, or a changed check must be applied.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
         self.states.values().filter_map(|state| state.phase.end()).chain(self.refresh_at).min()
-    }
-}
-
-/// Returns the phase of a cluster that is not cordoned. No check overrides a Remedy of Karmada.
-fn phase(cluster: &ClusterFact, readiness: ReadinessAt, check: Option<&ClusterCheck>) -> ClusterPhase {
-    match check.map(|check| check.state) {
-        _ if cluster.is_under_traffic_control => readiness.without_check(),
-        Some(CheckState::Passing) => readiness.with_passing_check(),
-        Some(CheckState::Failing) => readiness.with_failing_check(),
-        _ => readiness.without_check(),
     }
 }
 

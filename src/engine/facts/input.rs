@@ -11,9 +11,10 @@ use mcdns_model::{
     ClusterFact, ClusterName, DomainFact, DomainRules, Locality, ObjectKey, Observation, RecordId, Resource,
     ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
+    member::ClusterCheck,
 };
 
-use super::{ClusterCheck, Facts};
+use super::Facts;
 use crate::{
     adapters::Discovery,
     options::Options,
@@ -160,6 +161,11 @@ impl Facts {
         std::mem::take(&mut self.discovery.changed_exporters)
     }
 
+    /// Takes the members whose API server should be probed at once.
+    pub(crate) fn take_wanted_probes(&mut self) -> BTreeSet<ClusterName> {
+        std::mem::take(&mut self.clusters.wanted_probes)
+    }
+
     /// Takes the description of what other sites have changed.
     pub(crate) fn take_remote_change(&mut self) -> Option<String> {
         self.discovery.remote_change.take()
@@ -187,7 +193,7 @@ impl Facts {
 
     /// Returns when the next grace period ends.
     pub(crate) fn next_deadline(&self) -> Option<Timestamp> {
-        let cleared = self.cleared.values().map(|(since, _)| since.plus_seconds(self.options.grace_seconds));
+        let cleared = self.cleared.values().map(|(since, _)| since.plus_seconds(self.options.health.grace_seconds));
         cleared.chain(self.clusters.next_deadline()).chain(self.discovery.next_deadline()).min()
     }
 

@@ -3,7 +3,6 @@
 //!
 //! This file defines the type and its lookups, and `input.rs` changes it.
 
-mod check;
 mod cleared;
 mod clusters;
 mod cordon;
@@ -34,12 +33,7 @@ use self::cleared::ClearedStatuses;
 pub(crate) use self::clusters::Clusters;
 pub(crate) use self::imports::ChangedImports;
 pub(crate) use self::unknown::UnknownSummary;
-pub use self::{
-    check::{CheckState, ClusterCheck},
-    clusters::ClusterState,
-    cordon::CORDON_ANNOTATION,
-    remote::OwnReading,
-};
+pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
 use crate::{
     adapters::Discovery,
     options::{FAILOVER_TTL, Options, Setup},
@@ -100,8 +94,10 @@ impl Facts {
         let mut model = records.map_or_else(|| self.model.clone(), |records| self.model.subset(records));
         // A simulation edits the objects that describe clusters, so those from reports are turned into local objects.
         let namespace = &self.options.system_namespace;
-        let entry = |(name, entry): (ClusterName, _)| (NamespacedName::new(namespace, &name), entry);
-        model.clusters = self.model.cluster_entries(namespace).into_iter().map(entry).collect();
+        let entries = self
+            .cluster_states()
+            .map(|(name, state)| (NamespacedName::new(namespace, name), state.entry_with(state.conditions.clone())));
+        model.clusters = entries.collect();
         model.reported.clusters.clear();
         model.reported.remote.clusters.clear();
         model.reported.remote.displaced.clear();

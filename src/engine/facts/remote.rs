@@ -20,7 +20,7 @@ use mcdns_model::{
 use super::Facts;
 use crate::{
     adapters::Workload,
-    store::{Remote, RemoteEntry, Touched},
+    store::{InventoryEntry, Remote, RemoteEntry, Touched},
 };
 
 /// The data that this site has about one of its own clusters.
@@ -91,13 +91,13 @@ impl Facts {
 
     /// Returns the clusters that the inventories of this site list.
     pub fn own_readings(&self) -> BTreeMap<ClusterName, OwnReading> {
-        let reading = |(name, object): (ClusterName, Arc<Object>)| {
+        let reading = |(name, entry): (ClusterName, InventoryEntry)| {
             let key = ObjectKey::observed_member(&name);
             let first = ListId { scope: key.scope.clone(), kind: ResourceKind::Domain };
             let lists = self.own_lists().range(first..).take_while(|(list, _)| list.scope == key.scope);
             let state = lists.map(|(_, state)| *state).max().unwrap_or(ListState::Current);
             let is_observed = self.model.contains(&key) || self.discovery.is_substituted(&key);
-            let object = self.as_reported(&name, &object);
+            let object = self.as_reported(&name, &entry);
             (name, OwnReading { object, is_observed, state })
         };
         self.model.own_cluster_entries(&self.options.system_namespace).into_iter().map(reading).collect_btree()

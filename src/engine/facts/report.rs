@@ -20,7 +20,7 @@ use mcdns_model::{
 };
 
 use super::Facts;
-use crate::store::Touched;
+use crate::store::{InventoryEntry, Touched};
 
 impl Facts {
     /// Sets which lists are taken from the report. That takes effect with the next batch of changed objects, in one
@@ -112,16 +112,17 @@ impl Facts {
 
     fn cluster_report_entries(&self) -> impl Iterator<Item = (ObjectKey, Arc<Entry>)> {
         let clusters = self.model.own_cluster_entries(&self.options.system_namespace).into_iter();
-        clusters.filter(|(_, object)| object.origin.is_none()).map(|(name, object)| {
+        clusters.filter(|(_, entry)| entry.object.origin.is_none()).map(|(name, entry)| {
             let key = ObjectKey::host(ResourceKind::Cluster, &self.options.system_namespace, &name);
-            (key, Arc::new(Entry::Cluster(self.as_reported(&name, &object))))
+            (key, Arc::new(Entry::Cluster(self.as_reported(&name, &entry))))
         })
     }
 
     /// Converts the object that lists one of this site's clusters, such as its KubeFedCluster, to its form in the
     /// report.
-    pub(super) fn as_reported(&self, name: &ClusterName, object: &Arc<Object>) -> Arc<Object> {
-        let Resource::Cluster(fact) = &object.resource else { return Arc::clone(object) };
+    pub(super) fn as_reported(&self, name: &ClusterName, entry: &InventoryEntry) -> Arc<Object> {
+        let Some(evidence) = entry.evidence() else { return Arc::clone(&entry.object) };
+        let fact = evidence.entry;
         let state = self.clusters.states.get(name).filter(|state| state.site.is_none());
         let locality = state
             .map_or_else(|| Locality::of_cluster(fact, self.model.members.get(name)), |state| state.locality.clone());
@@ -134,15 +135,14 @@ impl Facts {
             region: locality.written_region,
             availability_zones: locality.written_availability_zones,
             cordon_reason: None,
-            probe_failure: None,
             release: None,
             unreadable: [].into(),
             identity,
             is_partly_read: false,
             has_known_exports: self.knows_own_exports(name),
-            ..(**fact).clone()
+            ..fact.with_conditions(evidence.conditions())
         };
-        Arc::new(Object { created: object.created, ..Object::new(Resource::Cluster(fact.into())) })
+        Arc::new(Object { created: entry.object.created, ..Object::new(Resource::Cluster(fact.into())) })
     }
 
     fn violation(&self, key: &ObjectKey, entry: &Entry) -> Option<&'static str> {

@@ -9,8 +9,8 @@ use mcdns_model::{
     check::{Finding, FindingCode, Reason, shorten},
     command,
     discovery::ClusterSetOptions,
-    health::ClusterPhase,
     help,
+    member::ClusterPhase,
 };
 
 use super::Inspector;

@@ -7,17 +7,13 @@ use mcdns_model::{
     collections::SortedSet,
     command,
     discovery::SourceKind,
-    health::{ClusterPhase, Health, describe_reason},
     help,
+    member::{CheckState, ClusterCheck, ClusterPhase, Health, UnreadyReason, describe_reason},
     traffic::PoolState,
 };
 
 use super::Inspector;
-use crate::{
-    adapters::Workload,
-    facts::{CheckState, ClusterCheck, ClusterState},
-    store::Discovered,
-};
+use crate::{adapters::Workload, facts::ClusterState, store::Discovered};
 
 const TOPOLOGY_LABELS: &str = "topology.kubernetes.io/region and topology.kubernetes.io/zone";
 
@@ -225,10 +221,11 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Finding>
             finding.field("status.remedyActions").help("repair what the Remedy detects, or delete the Remedy"),
         );
     }
-    let reason = cluster.ready.as_ref().and_then(|ready| ready.reason.as_deref());
-    let problem = match (&cluster.probe_failure, reason) {
+    let reason = state.conditions.ready.as_ref().and_then(|ready| ready.reason.as_deref());
+    let failure = cluster.probed.as_ref().and_then(|probed| probed.failure.as_ref());
+    let problem = match (failure, reason) {
         (Some(failure), _) => failure.message.to_string(),
-        (None, Some("ClusterNotReachable")) => format!("{name} is unreachable"),
+        (None, Some(reason)) if reason == UnreadyReason::NotReachable.as_str() => format!("{name} is unreachable"),
         (None, Some(reason)) => format!("{name} is not ready ({})", describe_reason(reason)),
         (None, None) => format!("{name} is not ready"),
     };
@@ -238,7 +235,7 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Finding>
         Some(CheckState::Failing) => ", and its check fails",
         _ => "",
     };
-    let mut help = match (&state.site, &cluster.probe_failure, cluster.inventory) {
+    let mut help = match (&state.site, failure, cluster.inventory) {
         (Some(site), ..) => {
             help!("run {} for site {site}, which reads this cluster", command!("mcdns status --context CONTEXT"))
         }

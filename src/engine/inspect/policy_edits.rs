@@ -17,8 +17,8 @@ use mcdns_model::{
     ClusterName, LabelOperator, LabelSelector, RecordId,
     check::{Finding, Reason},
     collections::{CollectBTree as _, SortedSet},
-    health::Health,
     level_label,
+    member::Health,
     traffic::{ClientRule, ExternalTarget, Policy, Weights},
 };
 

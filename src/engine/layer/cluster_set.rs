@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
 use mcdns_model::{
-    ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, health::ClusterPhase,
+    ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, member::ClusterPhase,
 };
 use mcdns_zone::{Entry, ViewState, Views, ZonePatch};
 

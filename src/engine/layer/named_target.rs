@@ -7,7 +7,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
     collections::{SortedMap, SortedSet},
-    health::ClusterPhase,
+    member::ClusterPhase,
     steering::Target,
     traffic::{Pool, WhenNone},
 };

@@ -13,7 +13,7 @@ use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId, RecordKind, Requester, Timestamp,
     check::{Finding, Reason, Severity},
     collections::SortedMap,
-    health::ClusterPhase,
+    member::ClusterPhase,
     shared::Recent,
     traffic::{PoolSet, pool_label},
 };

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use mcdns_model::{
     ClusterName, RecordId,
-    health::ClusterPhase,
+    member::ClusterPhase,
     traffic::{AddressVerdict, Backends, Exclusion, PoolId, PoolState, Removal, Weights},
 };
 

@@ -13,7 +13,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId,
     collections::{CollectBTree as _, SortedMap},
-    health::ClusterPhase,
+    member::ClusterPhase,
     steering::{ClusterTarget, LoadBalancer, Target},
     traffic::{
         AddedField, AddressVerdict, CheckPolicy, ClientRule, Decider, Decision, Drain, Family, HealthView, Outage,

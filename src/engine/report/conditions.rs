@@ -7,7 +7,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName,
     collections::{SortedMap, SortedSet},
-    health::ClusterPhase,
+    member::ClusterPhase,
     traffic::{Backends, Family, Pool, PoolDecision, PoolState, ReadyEndpoints, Removal, ReportedPool},
 };
 

@@ -5,25 +5,18 @@ use std::{
     time::Duration,
 };
 
-use mcdns_model::{ClusterName, Inventory, collections::SortedMap, health::Health, traffic::CheckUrl};
-
-use super::result::{Detection, MemberChecks, SimulatedCheck, whole_seconds};
-use crate::{
-    engine::Engine,
-    facts::{CheckState, ClusterState},
-    report::CheckedPools,
+use mcdns_model::{
+    ClusterName, Inventory,
+    collections::SortedMap,
+    member::{CheckOutlook, CheckState, Health, HealthMode, HealthOptions, Witness},
+    traffic::CheckUrl,
 };
 
-/// How soon a failed member becomes unready.
-#[derive(Debug, Clone, Default)]
-pub struct ReadinessTimes {
-    /// The time that the routine probes of its API server take.
-    pub until_unready: Duration,
-    /// The timeout of the one probe that follows a failed check. `None` if another program decides the readiness.
-    pub probe_timeout: Option<Duration>,
-    /// The members whose failed check causes no such probe, as those of a lost site, each with the time that applies.
-    pub unprobed: BTreeMap<ClusterName, Duration>,
-}
+use super::result::{Detection, MemberChecks, SimulatedCheck, whole_seconds};
+use crate::{engine::Engine, facts::ClusterState, report::CheckedPools};
+
+/// What would notice the loss of each member that this site does not probe.
+pub type Witnesses = BTreeMap<ClusterName, Witness>;
 
 /// Tells what notices the failure of each pool.
 pub(super) struct Detector {
@@ -31,8 +24,8 @@ pub(super) struct Detector {
     pub(super) failed_host: Option<ClusterName>,
     /// The states of the failed members before the failure, unless the host is among them.
     members: SortedMap<ClusterName, ClusterState>,
-    times: ReadinessTimes,
-    grace: Duration,
+    witnesses: Witnesses,
+    options: HealthOptions,
 }
 
 /// What notices the failure of the pools at one name.
@@ -73,7 +66,7 @@ impl Withdrawal<'_> {
 
 impl Detector {
     /// Call it before the `failed` pools fail in `engine`.
-    pub(super) fn new(engine: &Engine, failed: &BTreeSet<ClusterName>, times: &ReadinessTimes) -> Self {
+    pub(super) fn new(engine: &Engine, failed: &BTreeSet<ClusterName>, witnesses: &Witnesses) -> Self {
         let members = || engine.facts().cluster_states().filter(|(name, _)| failed.contains(*name));
         // With linked sites, a failed host does not hide the failure: the other servers notice that its site is silent.
         let is_linked = engine.traffic().drains().are_shared();
@@ -82,8 +75,7 @@ impl Detector {
             Some(_) => SortedMap::new(),
             None => members().map(|(name, state)| (name.clone(), state.clone())).collect(),
         };
-        let grace = Duration::from_secs(engine.facts().options().grace_seconds.try_into().unwrap_or(0));
-        Self { failed_host, members, times: times.clone(), grace }
+        Self { failed_host, members, witnesses: witnesses.clone(), options: engine.facts().options().health }
     }
 
     /// Returns what notices the failure of these pools of a record.
@@ -102,30 +94,30 @@ impl Detector {
         let Some(state) = self.members.get(pool) else { return Withdrawal::Never };
         match self.check_time(pool, state) {
             Some(time) => Withdrawal::MemberCheck(time, pool),
-            None => Withdrawal::GracePeriod(self.times.until_unready.saturating_add(self.grace)),
+            None => Withdrawal::GracePeriod(self.options.worst_case(self.witness(pool, state), CheckOutlook::Nothing)),
         }
     }
 
     /// Returns the time until a member both fails its check and is unready. `None` without a check that can be probed.
     fn check_time(&self, member: &ClusterName, state: &ClusterState) -> Option<Duration> {
         let check = state.check.as_ref()?;
-        let until_failing = match check.state {
-            CheckState::Passing | CheckState::Pending => CheckUrl::parse(&check.url).ok()?.check.detection_time(),
-            // Only a check that turns to failing speeds up the change of readiness.
-            CheckState::Failing => return Some(self.times.until_unready),
+        let outlook = match check.state {
+            CheckState::Passing | CheckState::Pending => {
+                CheckOutlook::FailsWithin(CheckUrl::parse(&check.url).ok()?.check.detection_time())
+            }
+            CheckState::Failing => CheckOutlook::KeepsFailing,
             CheckState::Unknown | CheckState::Invalid => return None,
         };
-        if state.health != Health::Ready {
-            return Some(until_failing);
+        match outlook {
+            CheckOutlook::FailsWithin(time) if state.health != Health::Ready => Some(time),
+            _ => Some(self.options.worst_case(self.witness(member, state), outlook)),
         }
-        let until_unready = match (self.times.unprobed.get(member), self.times.probe_timeout) {
-            (Some(time), _) => *time,
-            (None, Some(timeout)) if state.fact().inventory != Some(Inventory::Karmada) => {
-                self.times.until_unready.min(until_failing.saturating_add(timeout))
-            }
-            (None, _) => self.times.until_unready,
-        };
-        Some(until_failing.max(until_unready))
+    }
+
+    fn witness(&self, member: &ClusterName, state: &ClusterState) -> Witness {
+        let is_observed =
+            self.options.mode == HealthMode::Observe || state.fact().inventory == Some(Inventory::Karmada);
+        self.witnesses.get(member).copied().unwrap_or(if is_observed { Witness::OtherProber } else { Witness::Server })
     }
 
     /// Describes the checks of the failed members among `pools`.

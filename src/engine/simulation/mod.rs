@@ -10,12 +10,11 @@ mod survival;
 use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc};
 
 use mcdns_model::{
-    ClusterFact, ClusterName, Condition, ConditionStatus, ObjectKey, Observation, RecordId, Resource, ResourceKind,
-    Scope,
+    ClusterName, ObjectKey, Observation, RecordId, ResourceKind, Scope,
     check::suggestion,
     collections::{CollectBTree as _, SortedMap, SortedSet},
-    health::Health,
     level_label,
+    member::{Conditions, Health},
     traffic::{AddressVerdict, Drain, ProbeResult},
 };
 
@@ -24,7 +23,7 @@ use self::{
     detection::Detector,
 };
 pub use self::{
-    detection::ReadinessTimes,
+    detection::Witnesses,
     result::{
         Detection, MemberChecks, PublishingEstimate, SimulatedCheck, SimulatedName, SimulatedOutcome, Simulation,
         UncheckedWarning, UnknownLocation,
@@ -64,7 +63,7 @@ impl Simulator {
         &mut self,
         clusters: &[String],
         regions: &[String],
-        times: &ReadinessTimes,
+        witnesses: &Witnesses,
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         self.copy.load(&[], None);
@@ -93,16 +92,14 @@ impl Simulator {
         };
         self.set_failing(&failing(&BTreeSet::new()));
         inspect(&self.copy);
-        let detector = Detector::new(&self.copy, &failed, times);
+        let detector = Detector::new(&self.copy, &failed, witnesses);
 
         let unready =
             self.copy.facts().cluster_states().filter(|(name, _)| failed.contains(*name)).map(|(name, state)| {
-                let ready = Some(Condition { status: ConditionStatus::False, since: None, reason: None });
-                let fact = Resource::Cluster(ClusterFact { ready, ..state.fact().clone() }.into());
                 let namespace = self.copy.facts().options().system_namespace.clone();
                 Observation {
                     key: ObjectKey { scope: Scope::Host, kind: ResourceKind::Cluster, namespace, name: name.clone() },
-                    object: Some(Arc::new(state.object.with_resource(fact))),
+                    object: Some(state.entry_with(Conditions::lost())),
                 }
             });
         let unready: Vec<_> = unready.collect();

@@ -1,12 +1,12 @@
 //! The failures, drains and cordons that can be simulated. A simulation runs on a copy of the engine. The running
 //! engine is blocked while it is copied, so only the records that a scenario can affect are copied.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_model::{ClusterName, RecordId, RecordKind, collections::SortedSet, level_label, traffic::Drain};
 
 use super::{
-    ReadinessTimes, Simulator,
+    Simulator, Witnesses,
     compare::{AnswersByRecord, answers},
     result::{Simulation, UnknownLocation},
 };
@@ -60,21 +60,20 @@ impl Simulator {
         self.served.extend(answers(engine, &keys, &BTreeSet::new()));
     }
 
-    /// Returns what a scenario does. Only a failure can name an unknown location. `until_unready` is the time
-    /// that the probes of a failed cluster take to make it unready.
-    pub fn simulate(mut self, scenario: &Scenario, until_unready: Duration) -> Result<Simulation, UnknownLocation> {
-        self.apply(scenario, &ReadinessTimes { until_unready, ..ReadinessTimes::default() }, &mut |_| {})
+    /// Returns what a scenario does without linked sites. Only a failure can name an unknown location.
+    pub fn simulate(mut self, scenario: &Scenario) -> Result<Simulation, UnknownLocation> {
+        self.apply(scenario, &Witnesses::new(), &mut |_| {})
     }
 
     /// Like [`Simulator::simulate`]. `inspect` sees the copy just before the scenario changes it.
     pub fn apply(
         &mut self,
         scenario: &Scenario,
-        times: &ReadinessTimes,
+        witnesses: &Witnesses,
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
         match scenario {
-            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, times, inspect),
+            Scenario::Fail { clusters, regions } => self.simulate_failure(clusters, regions, witnesses, inspect),
             Scenario::Drain(name, drain) => Ok(self.complete_drain(name, drain, inspect)),
             Scenario::Undrain(cluster, names) => Ok(self.undrain(cluster, names, inspect)),
             Scenario::Cordon(cluster, cordoned) => Ok(self.cordon(cluster, *cordoned, inspect)),

@@ -34,6 +34,7 @@ pub(crate) use self::{
     record_sets::HostSet,
     viewed::{KeptLoadBalancer, KeptLoadBalancers, ViewedModel},
 };
+pub(crate) use reported::InventoryEntry;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

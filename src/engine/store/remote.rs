@@ -10,6 +10,7 @@ use mcdns_model::{
     ClusterName, Object, ObjectKey, Timestamp,
     collections::{SortedMap, SortedSet},
     holders::NameMemory,
+    member::SiteOutage,
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
 };
@@ -44,6 +45,8 @@ pub struct RemoteCluster {
     pub site: SiteName,
     /// The object that lists the cluster, such as its KubeFedCluster.
     pub object: Arc<Object>,
+    /// Why the site's data about it may be out of date.
+    pub outage: Option<SiteOutage>,
 }
 
 /// An entry in the report of another site.

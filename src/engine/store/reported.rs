@@ -11,8 +11,9 @@ use std::{
 };
 
 use mcdns_model::{
-    ClusterName, ConditionStatus, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
+    ClusterName, Condition, NamespacedName, Object, ObjectKey, Resource, ResourceKind, Scope,
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    member::{Evidence, SiteOutage},
     report::{ListId, ListState, Networks, UnknownList},
     site::{Link, SiteRole},
 };
@@ -36,6 +37,21 @@ pub(crate) struct Reported {
     pub(crate) remote: Remote,
     /// The clusters for which this site's data is not used: those of other sites, and this site's displaced ones.
     pub(crate) elsewhere: BTreeSet<ClusterName>,
+}
+
+/// The object that lists a cluster, and what reports add about its readiness.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct InventoryEntry {
+    pub(crate) object: Arc<Object>,
+    reported: Option<Condition>,
+    site_outage: Option<SiteOutage>,
+}
+
+impl InventoryEntry {
+    pub(crate) fn evidence(&self) -> Option<Evidence<'_>> {
+        let Resource::Cluster(entry) = &self.object.resource else { return None };
+        Some(Evidence { reported: self.reported.as_ref(), site_outage: self.site_outage, ..Evidence::of(entry) })
+    }
 }
 
 impl Reported {
@@ -88,13 +104,17 @@ impl Model {
     }
 
     /// Returns the clusters of all sites.
-    pub(crate) fn cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, Arc<Object>> {
+    pub(crate) fn cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, InventoryEntry> {
         let mut entries = self.own_cluster_entries(system_namespace);
         let remote = &self.reported.remote;
         entries.retain(|name, _| !remote.displaced.contains(name));
-        entries.extend(remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.object.clone())));
+        for (name, cluster) in &remote.clusters {
+            let entry = InventoryEntry { object: cluster.object.clone(), reported: None, site_outage: cluster.outage };
+            entries.insert(name.clone(), entry);
+        }
         for name in remote.cordoned.union(&remote.under_traffic_control) {
-            if let Some(Object { resource: Resource::Cluster(fact), .. }) = entries.get_mut(name).map(Arc::make_mut) {
+            let object = entries.get_mut(name).map(|entry| Arc::make_mut(&mut entry.object));
+            if let Some(Object { resource: Resource::Cluster(fact), .. }) = object {
                 fact.cordoned |= remote.cordoned.contains(name);
                 fact.is_under_traffic_control |= remote.under_traffic_control.contains(name);
             }
@@ -103,38 +123,28 @@ impl Model {
     }
 
     /// Returns this site's clusters. If a list of a member is taken from the report, the report also supplies the
-    /// member's missing locality and readiness.
-    pub(crate) fn own_cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, Arc<Object>> {
+    /// member's missing locality, and evidence about its readiness.
+    pub(crate) fn own_cluster_entries(&self, system_namespace: &Arc<str>) -> BTreeMap<ClusterName, InventoryEntry> {
         let own = self.clusters.keys().filter(|key| key.namespace == *system_namespace).map(|key| &key.name);
         let entry = |name: &ClusterName| {
             let entry = self.cluster_entry(system_namespace, name)?;
             let reported = if self.reported.has_list_of(name) { self.reported.clusters.get(name) } else { None };
-            Some((
-                name.clone(),
-                reported.and_then(|reported| completed(entry, reported)).unwrap_or_else(|| entry.clone()),
-            ))
+            Some((name.clone(), completed(entry, reported)))
         };
         own.chain(self.reported.clusters.keys()).filter_map(entry).collect_btree()
     }
 }
 
 /// Completes a cluster's inventory entry with the reported locality, if the entry has none.
-///
-/// An entry other than a KubeFedCluster, such as a Secret of Argo CD, may have no status. Such an entry also gets the
-/// reported start of an outage, so that a new replica does not begin the grace period again.
-fn completed(own: &Object, reported: &Object) -> Option<Arc<Object>> {
-    let (Resource::Cluster(fact), Resource::Cluster(reported)) = (&own.resource, &reported.resource) else {
-        return None;
-    };
-    let mut fact = fact.clone();
-    if fact.region.is_none() {
+fn completed(own: &Arc<Object>, reported: Option<&Arc<Object>>) -> InventoryEntry {
+    let mut entry = InventoryEntry { object: own.clone(), reported: None, site_outage: None };
+    let Some(Resource::Cluster(reported)) = reported.map(|object| &object.resource) else { return entry };
+    entry.reported.clone_from(&reported.ready);
+    if let Resource::Cluster(fact) = &mut Arc::make_mut(&mut entry.object).resource
+        && fact.region.is_none()
+    {
         fact.region.clone_from(&reported.region);
         fact.availability_zones.clone_from(&reported.availability_zones);
     }
-    let is_down = |ready: &mcdns_model::Condition| ready.status != ConditionStatus::True;
-    let shares_outage = fact.ready.iter().chain(&reported.ready).all(is_down) && reported.ready.is_some();
-    if fact.inventory.is_some() && (fact.ready.is_none() || shares_outage) {
-        fact.ready.clone_from(&reported.ready);
-    }
-    Some(Arc::new(own.with_resource(Resource::Cluster(fact))))
+    entry
 }

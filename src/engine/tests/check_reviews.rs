@@ -7,9 +7,10 @@ use builders::{
     slice,
 };
 use mcdns_dns::{RecordType, Rrset};
-use mcdns_engine::{CheckState, Engine};
+use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, Observation, ServiceRecordFact, Timestamp,
+    member::CheckState,
     traffic::{AddressVerdict, ProbeResult},
 };
 use proptest::{collection::vec, prelude::*, sample::select};

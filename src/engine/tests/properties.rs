@@ -4,7 +4,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use builders::{SYSTEM, base_objects, cluster_at, domain, entry, items, member, service_record};
@@ -543,7 +542,7 @@ proptest! {
             Scenario::Cordon(cluster.into(), true),
             Scenario::Cordon(cluster.into(), false),
         ] {
-            prop_assert_eq!(Simulator::for_scenario(&engine, &scenario).simulate(&scenario, Duration::ZERO), Simulator::new(&engine).simulate(&scenario, Duration::ZERO));
+            prop_assert_eq!(Simulator::for_scenario(&engine, &scenario).simulate(&scenario), Simulator::new(&engine).simulate(&scenario));
         }
     }
 

@@ -351,7 +351,7 @@ fn an_unresolved_host_name_delays_changes_of_other_clusters_for_two_minutes() {
 fn a_record_that_has_nothing_else_left_goes_on_waiting() {
     let mut federation = waiting();
     move_at(&mut federation, 86_400, &[]);
-    move_at(&mut federation, 86_400 + Options::default().grace_seconds, &[]);
+    move_at(&mut federation, 86_400 + Options::default().health.grace_seconds, &[]);
     assert_eq!(unsettled(&federation).len(), 5);
 }
 

@@ -6,7 +6,7 @@
 use mcdns_model::{
     ClusterName, LoadBalancerItem, RecordId,
     export::{Export, MissingAddress},
-    health::ClusterPhase,
+    member::ClusterPhase,
     traffic::{Exclusion, PoolState},
     view::ViewNames,
 };

@@ -48,7 +48,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterName, NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
+    NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
     report::UnknownList,
     traffic::{HealthView, Probe, failback::Pin},
@@ -97,8 +97,6 @@ pub struct TrafficChanges {
     ///
     /// A *lane* is the queue of a namespace; the lanes take turns, so that a busy namespace delays only itself.
     pub probe_lanes: SortedMap<Probe, mcdns_model::turns::Lane>,
-    /// The members whose check has turned from passing to failing.
-    pub failed_checks: BTreeSet<ClusterName>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
     /// The workloads whose policy was created, edited or deleted, each with that policy.

@@ -3,7 +3,7 @@
 //! The *zone's content* is the plain records that transfers and publishers get.
 
 use mcdns_model::{
-    health::ClusterPhase,
+    member::ClusterPhase,
     steering::Terms,
     traffic::{AddressVerdict, Decision, Failback, HealthView, Pool, PoolDecision, PoolState, Removal, Wording},
 };

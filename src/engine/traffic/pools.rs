@@ -11,8 +11,8 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::SourceKind,
     export::{EndpointCount, Export},
-    health::ClusterPhase,
     level_label,
+    member::ClusterPhase,
     report::UnknownList,
     steering::{ClusterTarget, LoadBalancer, Loopback, Target},
     traffic::{
@@ -265,7 +265,7 @@ impl<'a> Evaluator<'a> {
             let ready = all.ready.get(name).and_then(|ready| ready.total);
             pool.weight = weights.of_cluster(name, ready, cluster.load_balancer.addresses.len());
         }
-        if let Some(expiry) = self.expiry(name, state, policy) {
+        if let Some(expiry) = self.expiry(state, policy) {
             pool.is_expired = self.facts.now().is_some_and(|now| expiry <= now);
             if !pool.is_expired {
                 all.next_expiry = Some(all.next_expiry.map_or(expiry, |other| other.min(expiry)));
@@ -275,12 +275,11 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns when an unready cluster is withdrawn even if its addresses pass the health check.
-    fn expiry(&self, name: &ClusterName, state: &ClusterState, policy: &Policy) -> Option<Timestamp> {
+    fn expiry(&self, state: &ClusterState, policy: &Policy) -> Option<Timestamp> {
         policy.health_check.as_ref()?;
-        let seen = *self.facts.clusters().first_unready.get(name)?;
-        let since = state.fact().readiness().since.map_or(seen, |written| written.min(seen));
+        let since = state.unready_since?;
         let max_stale = policy.max_stale.unwrap_or(Policy::DEFAULT_MAX_STALE);
-        Some(after(since, max_stale).max(since.plus_seconds(self.facts.options().grace_seconds)))
+        Some(after(since, max_stale).max(since.plus_seconds(self.facts.options().health.grace_seconds)))
     }
 
     pub(super) fn external_pool(&self, target: &ExternalTarget, policy: &Policy) -> Pool {

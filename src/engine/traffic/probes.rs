@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use mcdns_model::{
-    ClusterName,
     check::{Finding, Reason, Severity},
     collections::{SortedMap, SortedSet},
     traffic::{AddressVerdict, Pool, Probe, ProbeFlags, ProbeResult},
@@ -145,10 +144,6 @@ impl Traffic {
         }
         self.probes.of_members = wanted;
         self.reconcile_probes();
-    }
-
-    pub(crate) fn note_failed_check(&mut self, cluster: ClusterName) {
-        self.changes.failed_checks.insert(cluster);
     }
 
     /// Drops the probes that no record uses any more. Call it after all records of a step are computed.

@@ -7,7 +7,7 @@ use mcdns_model::{
     ClusterName, Routing,
     collections::{CollectBTree as _, StableSort as _},
     discovery::SetClients,
-    health::ClusterPhase,
+    member::ClusterPhase,
     steering::{ClusterTarget, Target},
     traffic::{Decision, Exclusion, Outage, Pool, PoolDecision, PoolSet, SetOutcome, SetPlace},
 };

@@ -8,7 +8,7 @@ mod digest;
 use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::OwnerName;
-use mcdns_model::{ObjectKey, Observation, RecordId, ResourceKind, collections::SortedSet};
+use mcdns_model::{ClusterName, ObjectKey, Observation, RecordId, ResourceKind, collections::SortedSet};
 use mcdns_zone::{Entry, Patch, PatchError};
 
 pub(crate) use self::causes::{Event, cause};
@@ -32,6 +32,8 @@ pub struct Update {
     pub refused: Vec<PatchError>,
     /// True if the names of [`Inspector::host_names`](crate::Inspector::host_names) have changed.
     pub host_names_changed: bool,
+    /// The members that show a new sign of an outage, which one failed probe of their API server would confirm.
+    pub wanted_probes: BTreeSet<ClusterName>,
     /// Describes the request to this replica that caused the update; `None` if no request caused it.
     pub asked: Option<String>,
     /// Records that were recomputed or compete for a name with one that was: their status and RRsets may differ now.

@@ -21,8 +21,8 @@ pub use self::{
     routing::{EndpointEntry, Routing},
 };
 use crate::{
-    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, check::Help,
-    collections::SortedMap,
+    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, collections::SortedMap,
+    member::Probed,
 };
 
 /// Domain (`multiclusterdns.kubefed.io/v1alpha1`), as written.
@@ -46,9 +46,9 @@ pub struct DomainFact {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct ClusterFact {
-    /// Condition `Ready`.
+    /// Condition `Ready`, as written. [`Evidence`](crate::member::Evidence) gives the one in effect.
     pub ready: Option<Condition>,
-    /// Condition `Offline`.
+    /// Condition `Offline`, as written.
     pub offline: Option<Condition>,
     /// `status.region`.
     pub region: Option<Arc<str>>,
@@ -60,8 +60,9 @@ pub struct ClusterFact {
     pub cordoned: bool,
     /// The reason in that annotation. It is part of neither the report nor the saved state.
     pub cordon_reason: Option<Arc<str>>,
-    /// Why this replica's probes of its API server fail. It is part of neither the report nor the saved state.
-    pub probe_failure: Option<ProbeFailure>,
+    /// The result of this replica's probes of its API server. The report and the saved state have only the conditions in
+    /// effect.
+    pub probed: Option<Probed>,
     /// Annotation `mcdns.io/release`.
     pub release: Option<String>,
     /// The kinds that cannot be read although the cluster responds.
@@ -85,39 +86,7 @@ pub struct ClusterFact {
     pub has_known_exports: bool,
 }
 
-/// A failing probe of a cluster's API server, in words for an operator.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProbeFailure {
-    /// What has happened, in a sentence that names the cluster.
-    pub message: Arc<str>,
-    /// What to do.
-    pub help: Arc<Help>,
-}
-
-/// A cluster's readiness according to its inventory.
-#[derive(Debug, Clone, Copy)]
-pub struct Readiness {
-    /// The status of the condition.
-    pub status: ConditionStatus,
-    /// When the status last changed, if known.
-    pub since: Option<Timestamp>,
-}
-
 impl ClusterFact {
-    /// Reads the Ready condition. Without one, a true Offline condition supplies the time.
-    pub fn readiness(&self) -> Readiness {
-        // A Remedy is treated as an outage whose grace period is over. So if it applies to all clusters, their names
-        // still keep their addresses.
-        if self.is_under_traffic_control {
-            return Readiness { status: ConditionStatus::False, since: Some(Timestamp(0)) };
-        }
-        let offline = self.offline.as_ref().filter(|offline| offline.status == ConditionStatus::True);
-        Readiness {
-            status: self.ready.as_ref().map_or(ConditionStatus::Unknown, |ready| ready.status),
-            since: self.ready.as_ref().or(offline).and_then(|condition| condition.since),
-        }
-    }
-
     /// Returns the key of the object that lists the cluster with this name; `None` if that is a KubeFedCluster.
     pub fn entry_key(&self, name: &str) -> Option<ObjectKey> {
         match self.inventory? {

@@ -5,7 +5,7 @@
 //! Route 53). A class does not depend on history, so servers with equal inputs agree.
 
 use super::{Exclusion, Pool};
-use crate::health::ClusterPhase;
+use crate::member::ClusterPhase;
 
 /// The class of a pool in one address family, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

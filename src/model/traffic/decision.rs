@@ -20,7 +20,7 @@ use super::{
 use crate::{
     ClusterName,
     collections::{CollectBTree as _, SortedMap},
-    health::ClusterPhase,
+    member::ClusterPhase,
 };
 
 /// The inputs of a [`Decision`] that are the same at every server.

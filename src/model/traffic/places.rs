@@ -12,7 +12,7 @@
 //! mcdns's own answers do not depend on regions and locations, so only a role removes a pool from them.
 
 use super::{Decision, Drain, Exclusion, FamilyDecision, Outage, Pool, PoolDecision, PoolSet, Removal, SetPlace};
-use crate::{collections::StableSort as _, discovery::SetClients, health::ClusterPhase};
+use crate::{collections::StableSort as _, discovery::SetClients, member::ClusterPhase};
 
 /// What happens to a record set at Route 53.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -178,7 +178,7 @@ impl PolicyStatus {
 
 impl Policy {
     /// How long the targets of an unreadable cluster are kept by default while they pass their check.
-    pub const DEFAULT_MAX_STALE: Duration = crate::health::DEFAULT_MAX_STALE;
+    pub const DEFAULT_MAX_STALE: Duration = crate::member::DEFAULT_MAX_STALE;
 
     /// Returns a copy whose `last_valid` is the given version from the policy's status.
     #[must_use]

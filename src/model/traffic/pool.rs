@@ -13,7 +13,7 @@ use crate::{
     ClusterName, LoadBalancerItem,
     collections::CollectBTree as _,
     discovery::RoutingKind,
-    health::ClusterPhase,
+    member::ClusterPhase,
     steering::{ClusterTarget, LoadBalancer},
 };
 

@@ -2,7 +2,7 @@
 //! all take their text from [`PoolState::wording`].
 
 use super::{Backends, BestCluster, Exclusion, Pool, Removal};
-use crate::{health::ClusterPhase, steering::Terms};
+use crate::{member::ClusterPhase, steering::Terms};
 
 /// The most important fact about one cluster or external target of a workload. The worst fault sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,9 +7,8 @@ use mcdns_model::{
     ClusterName, Timestamp,
     check::{Cause, Finding, FindingCode, Help, Reason, Severity},
     collections::{SortedMap, SortedSet},
-    command,
-    health::Health,
-    help,
+    command, help,
+    member::Health,
 };
 
 use super::{Problem, ProblemList, Topic, causes, mark_repeats, outages};

@@ -7,9 +7,8 @@ use mcdns_model::{
     ObjectKey, ResourceKind, Timestamp,
     check::{Cause, Command, FindingCode, Help, Reason, Severity},
     collections::SortedMap,
-    command,
-    health::{ClusterPhase, is_access_failure},
-    help,
+    command, help,
+    member::{ClusterPhase, is_access_failure},
     units::clock_time,
 };
 
@@ -36,7 +35,7 @@ pub(super) fn rate(problems: &mut [Problem], state: &State, now: Timestamp) {
         let is_unready = diagnostic.code == FindingCode::ClusterUnready;
         let workloads = || served.get(&name).copied().unwrap_or_default();
         // A cordon would take a healthy cluster out of service, and outlast the repair.
-        let ready_reason = cluster.fact().ready.as_ref().and_then(|ready| ready.reason.as_deref());
+        let ready_reason = cluster.conditions.ready.as_ref().and_then(|ready| ready.reason.as_deref());
         let may_be_lost = !ready_reason.is_some_and(is_access_failure);
 
         let cordon_advice = || cordon_advice(&name, cluster.is_from_file(), workloads());

@@ -11,6 +11,7 @@ use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, Object, ObjectKey, Resource, Timestamp,
     check::{Finding, Reason, Severity},
     collections::{SortedMap, StableSort as _},
+    member::{Evidence, SiteOutage},
     report::ListState,
     site::{Contact, SiteName},
 };
@@ -24,8 +25,8 @@ struct Reading<'a> {
     name: &'a ClusterName,
     object: &'a Arc<Object>,
     fact: &'a ClusterFact,
-    /// Replaces the cluster's Ready condition while the site does not report on it.
-    outage: Option<Condition>,
+    /// Set while the site does not report on the cluster.
+    outage: Option<SiteOutage>,
     is_agent: bool,
     /// The site has data from the cluster itself, and not only the object that describes it, such as a KubeFedCluster.
     is_observed: bool,
@@ -60,9 +61,10 @@ impl Reading<'_> {
     }
 
     fn rank(&self) -> Rank {
-        let last_ready = match self.outage.as_ref().or(self.fact.ready.as_ref()) {
+        let evidence = Evidence { site_outage: self.outage, ..Evidence::of(self.fact) };
+        let last_ready = match evidence.conditions().ready {
             Some(Condition { status: ConditionStatus::True, .. }) => LastReady::Now,
-            Some(Condition { since: Some(since), .. }) => LastReady::At(*since),
+            Some(Condition { since: Some(since), .. }) => LastReady::At(since),
             _ => LastReady::Unknown,
         };
         let Self { is_observed, is_partial, state, is_agent, .. } = *self;
@@ -76,12 +78,11 @@ pub(super) fn is_reporting(peer: &Peer) -> bool {
 }
 
 /// Returns the selected clusters of other sites, the local clusters that they replace, and findings about cluster
-/// names. `failed_checks` has the clusters whose check has turned from passing to failing.
+/// names.
 pub(super) fn select_clusters(
     roster: &Roster,
     own: &BTreeMap<ClusterName, OwnReading>,
     sites: &SortedMap<SiteName, SiteEntries>,
-    failed_checks: &[ClusterName],
 ) -> (Remote, Vec<Finding>) {
     let mut by_name: SortedMap<&ClusterName, Vec<Reading<'_>>> = SortedMap::new();
     let others =
@@ -126,11 +127,9 @@ pub(super) fn select_clusters(
         if group.iter().any(is_own) {
             remote.displaced.remove(best.name);
         } else {
-            let mut outage = best.outage.clone();
-            if best.is_ready() && failed_checks.contains(best.name) {
-                outage = overdue_condition(roster, group);
-            }
-            remote.clusters.insert(best.name.clone(), remote_cluster(best, outage));
+            let outage = best.outage.or_else(|| overdue_since(roster, group).map(SiteOutage::Overdue));
+            let cluster = RemoteCluster { site: best.site.clone(), object: best.object.clone(), outage };
+            remote.clusters.insert(best.name.clone(), cluster);
         }
         for other in group.iter().filter(|reading| !reading.is_agent && group.len() > 1) {
             if other.fact.cordoned {
@@ -173,16 +172,11 @@ fn peer_readings<'a>(
             if is_reporting(peer) && peer.report.is_some() && !is_held { ListState::Current } else { ListState::Stale };
         let state = lists.flat_map(|scope| scope.lists.values().copied()).fold(best_state, ListState::max);
         let mut reading = new_reading(site, name, object, entries.get(&key).is_some(), state)?;
-        let outage = match peer.contact {
-            Contact::Silent(since) => Some((Some(since), "SiteSilent")),
-            Contact::Leaderless(since) => Some((Some(since), "SiteLeaderless")),
-            Contact::Heard => is_held.then_some((None, "NoLongerReported")),
+        reading.outage = match peer.contact {
+            Contact::Silent(since) => Some(SiteOutage::Silent(since)),
+            Contact::Leaderless(since) => Some(SiteOutage::Leaderless(since)),
+            Contact::Heard => is_held.then_some(SiteOutage::NoLongerReported),
         };
-        // A cluster that was already unready keeps its condition, so that its grace period does not restart.
-        let was_ready = reading.fact.ready.as_ref().is_some_and(|ready| ready.status == ConditionStatus::True);
-        if was_ready && let Some((since, reason)) = outage {
-            reading.outage = Some(Condition { status: ConditionStatus::Unknown, since, reason: Some(reason.into()) });
-        }
         reading.is_agent = entries.is_agent();
         reading.is_partial |= reading.is_agent && peer.link.namespaces.is_some();
         Some(reading)
@@ -213,22 +207,12 @@ fn different_names_finding(first: &Reading<'_>, other: &Reading<'_>) -> Finding 
     finding.about(format!("Site {}", other.site)).help(help)
 }
 
-/// Returns the Ready condition for a cluster whose check has failed, if the heartbeat of every site that reports it as
-/// Ready is overdue. This must not affect the [`Rank`], because the selected reading decides which URL is checked.
-fn overdue_condition(roster: &Roster, group: &[Reading<'_>]) -> Option<Condition> {
+/// Returns since when the heartbeat of every site that reports a cluster as Ready has been overdue. This must not affect
+/// the [`Rank`], because the selected reading decides which URL is checked.
+fn overdue_since(roster: &Roster, group: &[Reading<'_>]) -> Option<Timestamp> {
     let mut since = None;
     for reading in group.iter().filter(|reading| reading.is_ready()) {
-        let overdue_since = roster.peers().get(reading.site)?.overdue_since?;
-        since = since.max(Some(overdue_since));
+        since = since.max(Some(roster.peers().get(reading.site)?.overdue_since?));
     }
-    Some(Condition { status: ConditionStatus::Unknown, since, reason: Some("HeartbeatOverdue".into()) })
-}
-
-fn remote_cluster(best: &Reading<'_>, outage: Option<Condition>) -> RemoteCluster {
-    let mut fact = best.fact.clone();
-    fact.ready = outage.or(fact.ready);
-    RemoteCluster {
-        site: best.site.clone(),
-        object: Arc::new(best.object.with_resource(Resource::Cluster(fact.into()))),
-    }
+    since
 }

@@ -73,8 +73,6 @@ pub struct Facts {
     own_readings: BTreeMap<ClusterName, OwnReading>,
     /// This site's name server addresses at the last [`Facts::resolve`].
     own_addresses: Vec<IpAddr>,
-    /// The result of [`failed_checks`] at the last [`Facts::resolve`].
-    failed_checks: Vec<ClusterName>,
     /// See [`Facts::holding_server`].
     holding_server: Option<SiteName>,
     findings: Vec<Finding>,
@@ -122,9 +120,7 @@ impl Facts {
         let mut keys = self.apply_reports(roster, engine, changes, now);
         self.own_readings = engine.facts().own_readings();
         self.own_addresses.clone_from(&engine.facts().options().advertise);
-        self.failed_checks = failed_checks(engine);
-        let (mut remote, findings) =
-            cluster_selection::select_clusters(roster, &self.own_readings, &self.sites, &self.failed_checks);
+        let (mut remote, findings) = cluster_selection::select_clusters(roster, &self.own_readings, &self.sites);
         let selected_sites: SortedMap<_, _> =
             remote.clusters.iter().map(|(name, cluster)| (name.clone(), cluster.site.clone())).collect();
         for (cluster, site) in self.selected_sites.iter().chain(&selected_sites) {
@@ -174,8 +170,7 @@ impl Facts {
         }
         if update.all_records && self.is_server {
             self.is_dirty |= self.own_addresses != engine.facts().options().advertise
-                || self.own_readings != engine.facts().own_readings()
-                || self.failed_checks != failed_checks(engine);
+                || self.own_readings != engine.facts().own_readings();
         }
     }
 
@@ -378,13 +373,6 @@ impl Facts {
         let selected_site = self.selected_sites.get(cluster).and_then(|site| self.sites.get_key_value(site));
         selected_site.and_then(entry_at).into_iter().collect()
     }
-}
-
-/// Returns the clusters whose check has turned from passing to failing.
-fn failed_checks(engine: &Engine) -> Vec<ClusterName> {
-    let clusters = engine.facts().cluster_states();
-    let failed = clusters.filter(|(_, state)| state.check.as_ref().is_some_and(|check| check.has_turned));
-    failed.map(|(name, _)| name.clone()).collect()
 }
 
 fn forgotten_keys(site: &SiteName, entries: &SiteEntries) -> impl Iterator<Item = Key> {

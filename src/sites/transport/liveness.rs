@@ -13,10 +13,11 @@ use std::time::Duration;
 use mcdns_model::{
     Timestamp,
     collections::SortedMap,
+    member::{OVERDUE, SILENCE},
     site::{Contact, SiteName},
 };
 
-use super::{Heartbeat, OVERDUE, SILENCE};
+use super::Heartbeat;
 
 /// Renewals that arrive closer together than this may be the backlog of a watch, so their arrival time does not show
 /// when they were written.

@@ -34,10 +34,6 @@ pub use own_report::ReceivedVersion;
 
 /// The interval at which each replica renews its site's heartbeat Lease.
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
-/// The time without a renewal after which a site is silent.
-pub const SILENCE: Duration = Duration::from_secs(30);
-/// The time without a renewal after which a site's heartbeat is overdue; see [`SiteEvent::Overdue`].
-pub const OVERDUE: Duration = Duration::from_secs(15);
 /// A replica that sees no renewal for this long, not even its own, must assume that its watches are cut off.
 pub const ISOLATION: Duration = Duration::from_secs(15);
 

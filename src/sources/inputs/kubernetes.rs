@@ -28,7 +28,7 @@ use super::QUEUE;
 use crate::{
     RecoveredObjects,
     kubernetes::{
-        CONTEXT_ADVICE, Handle, HealthMode, HealthOptions, Kubernetes, KubernetesBatch, Options, Removals, Report,
+        CONTEXT_ADVICE, Handle, Kubernetes, KubernetesBatch, Options, Removals, Report,
         contexts::Contexts,
         sites::{CatchUp, SiteReader},
     },
@@ -318,17 +318,7 @@ fn watch_options(settings: &Settings) -> Options {
     Options {
         system_namespace: settings.system_namespace.value.clone(),
         selector: settings.member_selector.value.clone(),
-        health: HealthOptions {
-            mode: match kubernetes.mode.value {
-                mcdns_config::HealthMode::Auto => HealthMode::Auto,
-                mcdns_config::HealthMode::Own => HealthMode::Own,
-                mcdns_config::HealthMode::Observe => HealthMode::Observe,
-            },
-            period: kubernetes.period.value,
-            timeout: kubernetes.timeout.value,
-            failure_threshold: kubernetes.failure_threshold.value,
-            success_threshold: kubernetes.success_threshold.value,
-        },
+        health: settings.health_options(),
         host_only: kubernetes.host_only.value,
         endpoint_groups: settings.endpoint_groups(),
     }

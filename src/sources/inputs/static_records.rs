@@ -83,7 +83,7 @@ impl StaticRecords {
         let hosts = hosts_file(settings, settings.directory.value.as_deref());
         Options {
             system_namespace: settings.system_namespace.value.as_str().into(),
-            grace_seconds: i64::try_from(settings.grace.value.as_secs()).unwrap_or(i64::MAX),
+            health: settings.health_options(),
             empty_levels: settings.empty_levels.value,
             status_entries: settings.status_entries.value,
             advertise: settings.advertised(),

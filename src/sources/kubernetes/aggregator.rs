@@ -42,7 +42,7 @@ use std::{sync::Arc, time::Duration};
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Timestamp,
     check::Finding,
-    health::ProbeOutcome,
+    member::ProbeOutcome,
     report::{Lists, TRAFFIC_CONDITION},
 };
 use mcdns_sites::report::{Unusable, Version};
@@ -62,7 +62,7 @@ use self::{
     pending::Pending,
     reporting::{Reporter, Watched},
 };
-use super::{KubernetesBatch, Report, health::ProbeCause, member_spec::MemberSpec, now};
+use super::{KubernetesBatch, Report, member_spec::MemberSpec, now};
 
 /// Maximum number of messages processed between two attempts to send a batch.
 const MAX_MESSAGES_PER_TURN: usize = 512;
@@ -136,7 +136,7 @@ impl Aggregator {
                         return;
                     }
                     self.members.drop_removed();
-                    for name in self.members.with_expired_health(self.health.lifetime()) {
+                    for name in self.members.with_expired_status() {
                         self.update_cluster(&name);
                     }
                     self.pending.has_progress |= self.changed_lists().is_some();
@@ -224,7 +224,7 @@ impl Aggregator {
             Message::SettingsChecked(from, why) => {
                 let Some((name, member)) = self.members.sender_of(&from) else { return };
                 if let Some(outcome) = member.set_misconfigured(&name, why) {
-                    self.apply_probe(&name, outcome, ProbeCause::Routine, now());
+                    self.apply_probe(&name, outcome, now());
                 }
             }
             Message::Identified(from, uid) => {
@@ -239,18 +239,18 @@ impl Aggregator {
                 self.inventory.set_uid(&name, uid);
                 self.sync_members();
             }
-            Message::CheckFailed(name) => {
-                if let Some(member) = self.members.get(&name)
+            Message::Suspect(name) => {
+                if let Some(member) = self.members.get_mut(&name)
                     && self.health.is_decided_by_probes(member)
                 {
-                    member.probe_after_failed_check();
+                    member.suspect();
                 }
             }
-            Message::Probed(from, outcome, cause, at) => {
+            Message::Probed(from, outcome, at) => {
                 let Some((name, member)) = self.members.sender_of(&from) else { return };
                 let outcome = member.client_error().cloned().map(ProbeOutcome::Misconfigured).or(outcome);
                 if let Some(outcome) = outcome {
-                    self.apply_probe(&name, outcome, cause, at);
+                    self.apply_probe(&name, outcome, at);
                 }
             }
         }
@@ -387,20 +387,19 @@ impl Aggregator {
         self.members.remove(name, &mut self.pending);
     }
 
-    fn apply_probe(&mut self, name: &ClusterName, outcome: ProbeOutcome, cause: ProbeCause, at: Timestamp) {
+    fn apply_probe(&mut self, name: &ClusterName, outcome: ProbeOutcome, at: Timestamp) {
         let Some(member) = self.members.get_mut(name) else { return };
-        member.apply_probe(name, outcome, cause, at);
+        member.apply_probe(name, outcome, at);
         self.health.update_verdict(name, member, &mut self.pending);
         self.update_cluster(name);
     }
 
-    /// Queues the cluster with its effective health, if that has changed.
+    /// Queues the cluster with what this replica has observed of it, if that has changed.
     fn update_cluster(&mut self, name: &ClusterName) {
-        let lifetime = self.health.lifetime();
         let member = self.members.get_mut(name);
         self.inventory.emit(name, &mut self.pending, |fact| {
             if let Some(member) = member {
-                member.complete_fact(fact, lifetime);
+                member.add_evidence(fact);
             }
         });
     }

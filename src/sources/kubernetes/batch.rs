@@ -6,7 +6,7 @@
 use std::time::Instant;
 
 use mcdns_crds::StandingChange;
-use mcdns_model::{ClusterName, InventoryReport, Observation, health::Verdict, report::Lists};
+use mcdns_model::{ClusterName, InventoryReport, Observation, member::Verdict, report::Lists};
 use mcdns_sites::{operations::Sightings, report::Version};
 use tokio::sync::mpsc;
 

@@ -91,8 +91,8 @@ pub(super) struct Signals {
     pub(super) refused: Notify,
     /// The member's health must be probed now.
     pub(super) renew_health: Notify,
-    /// The member's check has turned from passing to failing.
-    pub(super) check_failed: Notify,
+    /// The member must be probed once, now.
+    pub(super) probe_now: Notify,
 }
 
 impl Connector {

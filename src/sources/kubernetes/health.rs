@@ -3,11 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use kube::Client;
-use mcdns_model::{ClusterName, check::said, health::ProbeOutcome};
+use mcdns_model::{
+    ClusterName,
+    check::said,
+    member::{HealthOptions, ProbeOutcome},
+};
 use tokio::{sync::watch, time::Instant};
 
 use super::{
-    HealthOptions,
     aggregator::{Message, Sender},
     connector::Signals,
     error::{ApiError, is_proxy_refusal},
@@ -31,25 +34,16 @@ const RENEWAL_PAUSE: Duration = Duration::from_millis(250);
 /// How long to cache the lookup of a member's `kube-system` UID, even a forbidden one, while the member stays ready.
 const IDENTITY_PERIOD: Duration = Duration::from_mins(10);
 
-/// Why a member's API server is probed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ProbeCause {
-    /// The failure threshold applies.
-    Routine,
-    /// The member's check, the URL in `mcdns.io/check`, has turned from passing to failing. One failure suffices.
-    FailedCheck,
-}
-
 /// A request to probe a member before its next period.
 enum Demand {
     Renewal,
-    FailedCheck,
+    Once,
 }
 
 async fn next_demand(signals: &Signals) -> Demand {
     tokio::select! {
         () = signals.renew_health.notified() => Demand::Renewal,
-        () = signals.check_failed.notified() => Demand::FailedCheck,
+        () = signals.probe_now.notified() => Demand::Once,
     }
 }
 
@@ -78,7 +72,7 @@ pub(super) async fn follow(
         let probe = async {
             // After a client change or an outage, the address may belong to a different cluster, so its UID is looked
             // up again.
-            let is_ready = prober.probe(ProbeCause::Routine).await == Some(ProbeOutcome::Ready);
+            let is_ready = prober.probe().await == Some(ProbeOutcome::Ready);
             identified.take_if(|(known, at)| !is_ready || *known != epoch || at.elapsed() >= IDENTITY_PERIOD);
             if is_ready && identified.is_none() && prober.identify().await {
                 identified = Some((epoch, Instant::now()));
@@ -92,8 +86,8 @@ pub(super) async fn follow(
         loop {
             match demand {
                 Some(Demand::Renewal) => prober.renew().await,
-                Some(Demand::FailedCheck) => {
-                    let outcome = prober.probe(ProbeCause::FailedCheck).await;
+                Some(Demand::Once) => {
+                    let outcome = prober.probe().await;
                     if outcome != Some(ProbeOutcome::Ready) {
                         identified = None;
                     }
@@ -152,7 +146,7 @@ impl Prober {
     }
 
     /// Probes once and reports the outcome; `None` without a client.
-    async fn probe(&mut self, cause: ProbeCause) -> Option<ProbeOutcome> {
+    async fn probe(&mut self) -> Option<ProbeOutcome> {
         let client = self.session.borrow().client.clone();
         let outcome = match &client {
             Some(client) => Some(probe(&self.name, client, self.options.timeout).await),
@@ -165,7 +159,7 @@ impl Prober {
             // Makes the connector reread the Secret, which may have a newer token.
             self.signals.refused.notify_one();
         }
-        self.sender.message(Message::Probed(self.sender.id(), outcome.clone(), cause, now())).await;
+        self.sender.message(Message::Probed(self.sender.id(), outcome.clone(), now())).await;
         outcome
     }
 
@@ -182,7 +176,7 @@ impl Prober {
     async fn renew(&mut self) {
         let (end, mut successes) = (Instant::now() + RENEWAL_LIMIT, 0);
         loop {
-            match self.probe(ProbeCause::Routine).await {
+            match self.probe().await {
                 Some(ProbeOutcome::Ready) => successes += 1,
                 Some(ProbeOutcome::NotReady(_) | ProbeOutcome::Unauthorized(_)) => successes = 0,
                 _ => break,

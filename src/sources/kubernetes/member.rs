@@ -7,29 +7,26 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, Inventory, Locality, MemberFacts, NodeFact, Object,
-    ObjectKey, Observation, ProbeFailure, Resource, ResourceKind, Scope, Timestamp, Unreadable,
+    ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp, Unreadable,
     check::Help,
     collections::SortedMap,
-    command,
-    health::{Monitor, ProbeOutcome, Thresholds, Verdict, VerdictCondition},
-    help,
+    command, help,
+    member::{HealthOptions, Monitor, ProbeFailure, ProbeOutcome, Probed, StatusWrites, Verdict, VerdictCondition},
 };
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use super::{
-    HealthOptions,
     aggregator::Sender,
     cache::SharedInterner,
     cluster::{Cluster, WatchContext, WatchState},
     connector::{Connector, ConnectorContext, Signals},
-    health::{self, ProbeCause},
+    health,
     member_spec::{ConnectionSettings, MemberSpec},
     resource::{self, Subscription},
     watch::{ListQueue, Session, Turns},
 };
 
 /// A member's tasks, watches and health.
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Member {
     name: ClusterName,
     /// Distinguishes this member from earlier ones of the same name.
@@ -52,10 +49,7 @@ pub(super) struct Member {
     started: Instant,
     /// True until the first login to its kubeconfig context has ended. A plug-in may wait for the user.
     pub(super) is_logging_in: bool,
-    pub(super) written: Option<WrittenHealth>,
-    /// Whether the health condition in the member's inventory entry took precedence over local probes at the last
-    /// check.
-    pub(super) written_counts: bool,
+    pub(super) status_writes: StatusWrites,
     /// When it was last probed.
     pub(super) probed: Option<Timestamp>,
     /// Its Nodes, which give its location.
@@ -64,17 +58,6 @@ pub(super) struct Member {
     session: Arc<watch::Sender<Session>>,
     signals: Arc<Signals>,
     _tasks: JoinSet<()>,
-}
-
-/// When the health in a member's KubeFedCluster was written.
-#[derive(Clone, Copy)]
-pub(super) struct WrittenHealth {
-    /// Its `lastProbeTime`.
-    pub(super) probed: Timestamp,
-    /// When this replica saw that change.
-    pub(super) seen: Instant,
-    /// When it saw the first write since the health last expired.
-    pub(super) fresh_since: Instant,
 }
 
 /// State that members share.
@@ -129,13 +112,14 @@ impl Member {
             Arc::clone(&signals),
             outages,
         ));
-        let thresholds =
-            Thresholds { failure: common.health.failure_threshold, success: common.health.success_threshold };
+        // If Karmada's proxy fails, the probes of all members fail at once, so its status never expires.
+        let is_karmada = spec.settings.inventory == Some(Inventory::Karmada);
+        let status_lifetime = if is_karmada { None } else { Some(common.health.status_lifetime()) };
         Self {
             name: name.clone(),
             epoch,
             cluster,
-            monitor: Monitor::new(thresholds),
+            monitor: Monitor::new(common.health),
             misconfigured: None,
             identity: None,
             last_probe: None,
@@ -144,8 +128,7 @@ impl Member {
             known_before,
             started: Instant::now(),
             is_logging_in: spec.settings.context.is_some(),
-            written: None,
-            written_counts: true,
+            status_writes: StatusWrites::new(status_lifetime),
             probed: None,
             nodes: BTreeMap::new(),
             settings,
@@ -164,25 +147,6 @@ impl Member {
     pub(super) fn time_to_respond(&self) -> Duration {
         let waited = self.cluster.turns.as_ref().map_or(Duration::ZERO, |turns| turns.waited());
         self.started.elapsed().saturating_sub(waited)
-    }
-
-    /// Whether the health in the member's inventory entry was written within `fresh`. That of a Karmada entry never
-    /// expires: if Karmada's proxy fails, the probes of all members fail at once.
-    pub(super) fn has_fresh_health(&self, fresh: Duration) -> bool {
-        self.settings().inventory == Some(Inventory::Karmada)
-            || self.written.is_some_and(|written| written.seen.elapsed() < fresh)
-    }
-
-    /// Whether the health in the inventory entry `fact` takes precedence over `own`, the result of local probes.
-    ///
-    /// The first write after an expiry may have waited for the host, and be older than `own`. Clocks may be skewed, so
-    /// its timestamp cannot show that. Expired health therefore counts again only once it agrees with `own`, or has
-    /// been renewed for a whole `lifetime`, in which its writer has probed again.
-    fn prefers_written_health(&self, fact: &ClusterFact, own: &Condition, lifetime: Duration) -> bool {
-        let is_ready = |condition: &Condition| condition.status == ConditionStatus::True;
-        let agrees = fact.ready.as_ref().is_some_and(|written| is_ready(written) == is_ready(own));
-        let is_steady = self.written.is_some_and(|written| written.fresh_since.elapsed() >= lifetime);
-        self.has_fresh_health(lifetime) && (self.written_counts || agrees || is_steady)
     }
 
     /// Describes the result of the probes, with advice that fits the member's inventory. `ready` is the condition that
@@ -249,7 +213,7 @@ impl Member {
     }
 
     /// Applies the result of a probe.
-    pub(super) fn apply_probe(&mut self, name: &str, outcome: ProbeOutcome, cause: ProbeCause, at: Timestamp) {
+    pub(super) fn apply_probe(&mut self, name: &str, outcome: ProbeOutcome, at: Timestamp) {
         // After an outage, watches may be on dead connections or in a long backoff.
         let is_back = match self.last_probe.replace(outcome.clone()) {
             Some(ProbeOutcome::NotReachable(_)) => !matches!(outcome, ProbeOutcome::NotReachable(_)),
@@ -260,10 +224,7 @@ impl Member {
             self.renew_watches();
         }
         self.probed = Some(at);
-        let is_changed = match cause {
-            ProbeCause::Routine => self.monitor.take(outcome, at),
-            ProbeCause::FailedCheck => self.monitor.take_after_failed_check(outcome, at),
-        };
+        let is_changed = self.monitor.take(outcome, at);
         if is_changed && let Some(verdict) = self.monitor.verdict(None, Vec::new()) {
             let reason = verdict.ready.reason;
             let detail = self.describe_health(verdict.ready);
@@ -317,18 +278,17 @@ impl Member {
         Some(verdict)
     }
 
-    /// Adds what this replica has observed to the content of the member's inventory entry. Local probes replace the
-    /// health there once that is older than `lifetime`.
-    pub(super) fn complete_fact(&mut self, fact: &mut ClusterFact, lifetime: Duration) {
+    /// Adds what this replica has observed to the content of the member's inventory entry.
+    pub(super) fn add_evidence(&mut self, fact: &mut ClusterFact) {
+        let conditions = self.monitor.conditions();
+        let is_ready = |condition: &Condition| condition.status == ConditionStatus::True;
+        let written = fact.ready.as_ref().map(is_ready);
+        let agrees = conditions.as_ref().map(|(ready, _)| written == Some(is_ready(ready)));
+        let is_status_current = self.status_writes.review(agrees, Instant::now().into_std());
+        let failure = self.probe_failure();
+        fact.probed = conditions.map(|(ready, offline)| Probed { ready, offline, failure, is_status_current });
         fact.identity.clone_from(&self.identity);
-        fact.probe_failure = self.probe_failure();
         fact.is_partly_read = !self.settings().namespaces.is_empty();
-        let own = self.monitor.conditions().filter(|(ready, _)| !self.prefers_written_health(fact, ready, lifetime));
-        self.written_counts = own.is_none();
-        if let Some((ready, offline)) = own {
-            fact.ready = Some(with_later_transition(ready, fact.ready.as_ref()));
-            fact.offline = Some(with_later_transition(offline, fact.offline.as_ref()));
-        }
         if let Some(unreadable) = &self.unreadable {
             fact.unreadable.clone_from(unreadable);
         }
@@ -365,9 +325,9 @@ impl Member {
     }
 
     /// Requests one immediate probe of a Ready member. If it fails, the member is unready.
-    pub(super) fn probe_after_failed_check(&self) {
-        if self.monitor.outcome() == Some(&ProbeOutcome::Ready) {
-            self.signals.check_failed.notify_one();
+    pub(super) fn suspect(&mut self) {
+        if self.monitor.suspect() {
+            self.signals.probe_now.notify_one();
         }
     }
 
@@ -402,12 +362,4 @@ impl Member {
     pub(super) fn is_settled(&self) -> bool {
         self.client_error().is_some() || (self.cluster.is_settled() && self.monitor.outcome().is_some())
     }
-}
-
-/// Returns the condition from local probes, to replace an expired condition in the host. If both have the same status,
-/// the later transition time is used. An earlier time may belong to a previous outage, and would shorten the grace
-/// period of an unready cluster.
-fn with_later_transition(own: Condition, written: Option<&Condition>) -> Condition {
-    let since = written.filter(|written| written.status == own.status).and_then(|written| written.since);
-    Condition { since: since.max(own.since), ..own }
 }

@@ -57,7 +57,7 @@ use std::{
     collections::BTreeSet,
     fmt,
     sync::{Arc, PoisonError, RwLock},
-    time::{Duration, SystemTime},
+    time::SystemTime,
 };
 
 use kube::Client;
@@ -66,7 +66,7 @@ use mcdns_crds::StandingKind;
 pub use mcdns_crds::token::Validity;
 use mcdns_model::{
     ClusterName, LabelSelector, Object, ObjectKey, Scope, Timestamp, check::Finding, collections::SortedMap,
-    discovery::DiscoveryOptions, report::Lists,
+    discovery::DiscoveryOptions, member::HealthOptions, report::Lists,
 };
 use tokio::{
     sync::{mpsc, watch as channel},
@@ -94,46 +94,6 @@ pub struct Options {
     pub host_only: bool,
     /// API groups whose DNSEndpoints are read.
     pub endpoint_groups: Vec<String>,
-}
-
-/// How the health of members is determined.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HealthOptions {
-    /// Who maintains the status of KubeFedClusters.
-    pub mode: HealthMode,
-    /// Time between two probes of a member.
-    pub period: Duration,
-    /// Time limit of a probe.
-    pub timeout: Duration,
-    /// Consecutive failed probes until a member is not Ready.
-    pub failure_threshold: u32,
-    /// Consecutive successful probes until it is Ready again.
-    pub success_threshold: u32,
-}
-
-impl Default for HealthOptions {
-    /// The defaults of KubeFed.
-    fn default() -> Self {
-        Self {
-            mode: HealthMode::Auto,
-            period: Duration::from_secs(10),
-            timeout: Duration::from_secs(3),
-            failure_threshold: 3,
-            success_threshold: 1,
-        }
-    }
-}
-
-/// Who maintains the status of KubeFedClusters.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum HealthMode {
-    /// mcdns maintains it.
-    Own,
-    /// Another program maintains it.
-    Observe,
-    /// Another program, as long as it has written the status within three periods; otherwise mcdns.
-    #[default]
-    Auto,
 }
 
 /// The progress of the initial sync. Objects that have not been listed may be stale or unknown.
@@ -330,11 +290,10 @@ impl Handle {
         }
     }
 
-    /// Reports that the check of a cluster has turned from passing to failing. If mcdns decides its readiness, its API
-    /// server is probed at once, and one failure suffices.
-    pub fn note_failed_check(&self, cluster: ClusterName) {
+    /// Probes the API server of a member at once if mcdns decides its readiness. One failure then makes it unready.
+    pub fn suspect(&self, cluster: ClusterName) {
         let inbox = self.inbox.clone();
-        tokio::spawn(async move { inbox.message(aggregator::Message::CheckFailed(cluster)).await });
+        tokio::spawn(async move { inbox.message(aggregator::Message::Suspect(cluster)).await });
     }
 
     /// The client of a member, with its current credentials; `None` while its connection settings cannot be used.

@@ -5,10 +5,13 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use mcdns_model::{ClusterName, Timestamp, check::Finding, health::ProbeOutcome};
+use mcdns_model::{
+    ClusterName, Timestamp,
+    check::Finding,
+    member::{HealthMode, ProbeOutcome},
+};
 
 use super::{
-    HealthMode,
     error::{ApiError, Server},
     resource::DISCOVERY_PREFIX,
 };

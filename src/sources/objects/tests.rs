@@ -131,7 +131,7 @@ fn every_host_kind_is_parsed() {
             "Cluster(ClusterFact { ready: Some(Condition { status: True, since: Some(Timestamp(1000)), reason: \
              Some(\"ClusterReady\") }), offline: Some(Condition { status: False, since: None, reason: None }), region: \
              Some(\"us\"), availability_zones: [\"us2\", \"us1\"], labels: {\"tier\": \"edge\"}, cordoned: false, \
-             cordon_reason: None, probe_failure: None, release: None, \
+             cordon_reason: None, probed: None, release: None, \
              unreadable: {Node: Unreadable { reason: \"Forbidden\", message: \"refused\" }}, \
              inventory: None, secret: None, is_under_traffic_control: false, is_host: false, check: None, \
              identity: None, is_partly_read: false, has_known_exports: false })",
@@ -142,7 +142,7 @@ fn every_host_kind_is_parsed() {
                 .to_owned(),
             "Cluster(ClusterFact { ready: Some(Condition { status: Unknown, since: None, reason: None }), offline: \
              None, region: None, availability_zones: [], labels: {}, cordoned: false, cordon_reason: None, \
-             probe_failure: None, release: None, unreadable: {}, \
+             probed: None, release: None, unreadable: {}, \
              inventory: None, secret: None, is_under_traffic_control: false, is_host: false, check: None, \
              identity: None, is_partly_read: false, has_known_exports: false })",
         ),

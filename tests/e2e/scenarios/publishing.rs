@@ -85,8 +85,8 @@ fn set_texts(world: &World, count: usize) {
     world.host().apply(kinds::DNS_ENDPOINT, &object);
 }
 
-/// Counts the names of [`set_texts`] at each provider.
-fn count_texts(providers: &Providers) -> [usize; 2] {
+/// Counts the names of `set_texts` at each provider.
+pub(crate) fn count_texts(providers: &Providers) -> [usize; 2] {
     providers.contents().map(|content| {
         (0..15).filter(|number| !content.resolve(&format!("n{number}.example.com"), "TXT").is_empty()).count()
     })

@@ -3,7 +3,7 @@
 use std::{mem::take, net::IpAddr, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use mcdns_engine::{ReadinessTimes, Scenario, Simulation, Simulator};
+use mcdns_engine::{Scenario, Simulation, Simulator, Witnesses};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, Observation, Timestamp,
     discovery::{DiscoveryOptions, SourceKind},
@@ -157,7 +157,7 @@ impl Server {
             Action::Undrain => Scenario::Undrain(name.into(), vec![name.into()]),
         };
         let mut simulator = Simulator::for_scenario(self.state().engine(), &scenario);
-        simulator.apply(&scenario, &ReadinessTimes::default(), &mut |_| {}).unwrap()
+        simulator.apply(&scenario, &Witnesses::new(), &mut |_| {}).unwrap()
     }
 
     /// Returns the entries of the timeline, the oldest first.

@@ -6,12 +6,12 @@
 
 use std::collections::BTreeSet;
 
-use mcdns_engine::{CheckState, Engine, HoldSummary};
+use mcdns_engine::{Engine, HoldSummary};
 use mcdns_model::{
     ClusterName, Timestamp,
     check::{FindingCode, Reason, Severity},
     collections::{CollectBTree as _, SortedMap},
-    health::{ClusterPhase, describe_reason},
+    member::{CheckState, ClusterPhase, describe_reason},
 };
 use mcdns_runtime::{Problem, ProblemList};
 

@@ -6,7 +6,7 @@ use mcdns_model::{
     ClusterName,
     check::{Finding, OneLine, Reason, Severity},
     discovery::SourceKind,
-    health::ProbeOutcome,
+    member::ProbeOutcome,
 };
 use mcdns_sources::{
     Contexts,

@@ -163,7 +163,7 @@ fn the_ingress_of_a_record_object_keeps_a_cleared_status() {
     for _ in 0..2 {
         files.put(path, &ingress);
         files.put(path, &ingress.replace("{ip: 192.0.2.1}", ""));
-        files.wait(files.engine.facts().options().grace_seconds - 1);
+        files.wait(files.engine.facts().options().health.grace_seconds - 1);
         assert_eq!(octets(&files), "1");
     }
     assert!(files.findings().contains("for the grace period"), "{}", files.findings());

@@ -8,7 +8,6 @@ use mcdns_model::{
     discovery::{DiscoveryOptions, SourceKind},
 };
 use mcdns_zone::clients::{ClientNetwork, ClientOptions, Coordinates};
-use std::time::Duration;
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
 const LABELS: &str = "labels: {mcdns.io/publish: 'true'}";
@@ -157,7 +156,7 @@ fn weights_follow_the_endpoints_of_the_exports() {
         &["no endpoints", "(labels: Service shop/web)", "global level of Service shop/web"],
     );
     let failure = Scenario::Fail { clusters: vec!["paris".to_owned()], regions: Vec::new() };
-    let simulation = Simulator::new(&files.engine).simulate(&failure, Duration::ZERO).expect("a cluster");
+    let simulation = Simulator::new(&files.engine).simulate(&failure).expect("a cluster");
     let outcome = |name: &str| simulation.names.iter().find(|one| one.name.to_string() == name).map(|one| one.outcome);
     assert_eq!(outcome(GLOBAL), Some(SimulatedOutcome::NoHealthyTarget));
     assert_eq!(outcome("a.example.com"), Some(SimulatedOutcome::Moved));
@@ -277,7 +276,7 @@ fn a_region_without_coordinates_is_reported_where_proximity_needs_a_distance() {
     london.regions.insert("us".into(), Coordinates { latitude: 40.0, longitude: -83.0 });
     assert_eq!(warned(&files, &london), "eu");
     put_service(&mut files, "ohio", "");
-    files.wait(files.engine.facts().options().grace_seconds);
+    files.wait(files.engine.facts().options().health.grace_seconds);
     assert_eq!(warned(&files, &london), "");
 }
 

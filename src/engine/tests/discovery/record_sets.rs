@@ -1,6 +1,6 @@
 //! Tests the provider annotations of external-dns: record sets, and targets that stay names.
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use builders::files::{Files, answers, slice};
 use mcdns_dns::{OwnerName, RecordType};
@@ -248,7 +248,7 @@ fn a_preview_lists_the_location_that_would_be_lost(#[case] scenario: Scenario) {
         (PARIS, "set-identifier=b aws-geolocation-continent-code=EU"),
     ]);
     let simulator = Simulator::for_scenario(&files.engine, &scenario);
-    let simulation = simulator.simulate(&scenario, Duration::ZERO).expect("a known cluster");
+    let simulation = simulator.simulate(&scenario).expect("a known cluster");
     let rows: Vec<_> = simulation.names.iter().map(|one| (one.location.as_deref(), one.outcome)).collect();
     assert_eq!(
         rows,

@@ -32,7 +32,7 @@ fn another_cluster_takes_over_after_the_grace_period(#[values(SERVICE, INGRESS)]
     files.put("members/ohio/objects.yaml", &objects.replace("{ip: 192.0.2.1}", ""));
     put(&mut files, "ohio", objects, NEW);
     resolve(&mut files, NEW, &[]);
-    files.wait(files.engine.facts().options().grace_seconds - 1);
+    files.wait(files.engine.facts().options().health.grace_seconds - 1);
     assert_eq!((&*octets(&files), files.engine.next_deadline()), ("1 2", Some(files.now.plus_seconds(1))));
     files.wait(1);
     assert_eq!((&*octets(&files), is_unsettled(&files, HOST)), ("2", false));

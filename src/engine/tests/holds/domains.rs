@@ -1,6 +1,6 @@
 //! Deleting or editing a Domain is held if that would remove most of its names, however few.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc};
 
 use builders::{SYSTEM, dns_endpoint, domain, domain_for, gone, host_object, service};
 use mcdns_engine::{Scenario, Simulator};
@@ -77,7 +77,7 @@ fn held_names_follow_their_clusters_and_can_be_explained() {
         explanation.hints.iter().any(|hint| hint.contains("still served, also for namespaces that the edit excludes"))
     );
     assert_eq!(inspector.apex_of("galactic").unwrap().to_string(), "example.com", "it keeps the serial");
-    let simulation = Simulator::new(&federation.engine).simulate(&Scenario::Cordon("c1".into(), true), Duration::ZERO);
+    let simulation = Simulator::new(&federation.engine).simulate(&Scenario::Cordon("c1".into(), true));
     assert!(simulation.unwrap().names.iter().any(|one| one.name == name));
 }
 

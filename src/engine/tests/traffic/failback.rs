@@ -355,7 +355,7 @@ fn a_simulation_applies_the_pin() {
     let federation = pinned(THREE, &["10.0.0.1"]);
     let scenario = Scenario::Fail { clusters: vec!["b".into(), "c".into()], regions: Vec::new() };
     let simulator = Simulator::for_scenario(&federation.engine, &scenario);
-    let simulation = simulator.simulate(&scenario, Duration::ZERO).expect("known clusters");
+    let simulation = simulator.simulate(&scenario).expect("known clusters");
     let global = simulation.names.iter().find(|one| one.name.to_string() == level("")).expect("the global name");
     assert_eq!((global.outcome, &global.after), (SimulatedOutcome::NoHealthyTarget, &["b".into()].into()));
 }

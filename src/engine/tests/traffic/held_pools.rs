@@ -1,7 +1,5 @@
 //! A hold in a member keeps names, not traffic.
 
-use std::time::Duration;
-
 use builders::{
     backends, base_objects, cluster_at, gone, ingress, ingress_record, items, member_object, service_record, slice,
 };
@@ -170,7 +168,7 @@ fn health_statuses_and_previews_agree_with_the_answer() {
     assert_eq!(inspector.health_of(&record()).expect("a record").state, WorkloadState::Reduced);
     let pools = inspector.pools_of(&record()).expect("a policy");
     assert_eq!(pools.iter().map(|pool| &*pool.cluster).collect::<Vec<_>>(), ["b"]);
-    let preview = Simulator::new(&federation.engine).simulate(&Scenario::Cordon("a".into(), true), Duration::ZERO);
+    let preview = Simulator::new(&federation.engine).simulate(&Scenario::Cordon("a".into(), true));
     assert_eq!(preview.expect("a simulation").names.len(), 0);
 
     federation.load(vec![slice("b", "nginx-1", &[false])]);

@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 
 use builders::{backends, created, gone, ingress_record, items, member_object};
-use mcdns_engine::{ReadinessTimes, Scenario, Simulator};
+use mcdns_engine::{Scenario, Simulator, Witnesses};
 use mcdns_model::{
     EndpointsFact, NamespacedName, Observation, RecordId, RecordKind, Resource, ResourceKind, UNCOUNTED_BACKEND,
     traffic::{Policy, ReadinessPolicy, WhenNone},
@@ -125,6 +125,6 @@ fn a_simulation_knows_the_backends() {
     federation.load(vec![pods("a", "web", &[false])]);
     let scenario = Scenario::Fail { clusters: vec!["a".to_owned()], regions: Vec::new() };
     let mut simulator = Simulator::for_scenario(&federation.engine, &scenario);
-    let simulation = simulator.apply(&scenario, &ReadinessTimes::default(), &mut |_| {}).expect("a known cluster");
+    let simulation = simulator.apply(&scenario, &Witnesses::new(), &mut |_| {}).expect("a known cluster");
     assert!(simulation.names.iter().all(|affected| affected.name.to_string() != WWW), "the name has left already");
 }

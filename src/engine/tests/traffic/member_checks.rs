@@ -1,13 +1,14 @@
 //! The annotation `mcdns.io/check` of a member.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use builders::SYSTEM;
-use mcdns_engine::{CheckState, Scenario, SimulatedOutcome, Simulator};
+use mcdns_engine::{Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, HostAddressesFact, NamespacedName, ObjectKey, Observation, Resource,
     ResourceKind, Scope,
     check::Reason,
+    member::CheckState,
     traffic::AddressVerdict::{self, Failing, Passing, Unknown},
 };
 use rstest::rstest;
@@ -187,9 +188,8 @@ fn a_returning_member_that_fails_its_check_does_not_displace_an_unreadable_one()
 #[test]
 fn only_a_check_that_has_passed_turns_to_failing() {
     let mut federation = with_checks();
-    federation.fail(&["10.1.0.1"]);
-    federation.fail(&["10.1.0.1", "10.1.0.2"]);
-    assert_eq!(federation.engine.take_traffic_update().failed_checks, ["b".into()].into());
+    assert_eq!(federation.fail(&["10.1.0.1"]).wanted_probes, [].into());
+    assert_eq!(federation.fail(&["10.1.0.1", "10.1.0.2"]).wanted_probes, ["b".into()].into());
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn a_simulation_counts_a_kept_member_as_healthy() {
     federation.lose_api_server("b");
     let scenario = Scenario::Fail { clusters: vec!["a".into()], regions: Vec::new() };
     let simulator = Simulator::for_scenario(&federation.engine, &scenario);
-    let simulation = simulator.simulate(&scenario, Duration::ZERO).expect("a known cluster");
+    let simulation = simulator.simulate(&scenario).expect("a known cluster");
     let global = simulation.names.iter().find(|one| one.name.to_string() == level("")).expect("the global name");
     assert_eq!((global.outcome, &global.after), (SimulatedOutcome::Moved, &["b".into()].into()));
 }

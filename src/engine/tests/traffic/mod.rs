@@ -22,6 +22,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use builders::{SYSTEM, base_objects, service_record};
 use mcdns_dns::{OwnerName, display_rdata};
+use mcdns_engine::Update;
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind,
     ServiceRecordFact, Timestamp,
@@ -100,20 +101,22 @@ fn level(level: &str) -> String {
 
 impl Federation {
     /// Reports results for all probes: `verdict` returns that of an address, if there is one yet.
-    fn probe(&mut self, verdict: impl Fn(IpAddr) -> Option<AddressVerdict>) {
+    fn probe(&mut self, verdict: impl Fn(IpAddr) -> Option<AddressVerdict>) -> Update {
         let results = self.engine.traffic().probe_results().filter_map(|(probe, _)| {
             let result =
                 ProbeResult { reason: "connection refused".to_owned(), ..ProbeResult::new(verdict(probe.address)?) };
             Some((probe.clone(), result))
         });
         let results = results.collect();
-        assert_eq!(self.engine.apply_probes(results, &[].into(), self.now).refused, []);
+        let update = self.engine.apply_probes(results, &[].into(), self.now);
+        assert_eq!(update.refused, []);
+        update
     }
 
     /// Makes these addresses fail, and all others pass.
-    fn fail(&mut self, failing: &[&str]) {
+    fn fail(&mut self, failing: &[&str]) -> Update {
         let fails = |address: IpAddr| failing.contains(&&*address.to_string());
-        self.probe(|address| Some(if fails(address) { AddressVerdict::Failing } else { AddressVerdict::Passing }));
+        self.probe(|address| Some(if fails(address) { AddressVerdict::Failing } else { AddressVerdict::Passing }))
     }
 
     /// Lets time pass until `seconds` after the start, stopping at each deadline.

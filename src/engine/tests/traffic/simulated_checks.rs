@@ -1,10 +1,8 @@
 //! What a simulated failure says about the checks of members.
 
-use std::time::Duration;
-
 use builders::cluster;
-use mcdns_engine::{ReadinessTimes, Scenario, Simulation, Simulator};
-use mcdns_model::ClusterFact;
+use mcdns_engine::{Scenario, Simulation, Simulator, Witnesses};
+use mcdns_model::{ClusterFact, member::Witness};
 use rstest::rstest;
 
 use super::{THREE, checked, federation, file_policy, level};
@@ -19,15 +17,11 @@ fn with_check(url: &str) -> Federation {
     federation
 }
 
-/// The times of the default settings.
-fn times() -> ReadinessTimes {
-    let probe_timeout = Some(Duration::from_secs(3));
-    ReadinessTimes { until_unready: Duration::from_secs(33), probe_timeout, ..ReadinessTimes::default() }
-}
-
-fn simulate(federation: &Federation, clusters: &[&str], times: &ReadinessTimes) -> Simulation {
+fn simulate(federation: &Federation, clusters: &[&str], witnesses: &Witnesses) -> Simulation {
     let scenario = Scenario::Fail { clusters: clusters.iter().map(ToString::to_string).collect(), regions: Vec::new() };
-    Simulator::for_scenario(&federation.engine, &scenario).apply(&scenario, times, &mut |_| {}).expect("known clusters")
+    Simulator::for_scenario(&federation.engine, &scenario)
+        .apply(&scenario, witnesses, &mut |_| {})
+        .expect("known clusters")
 }
 
 fn timing(simulation: &Simulation, at: &str) -> String {
@@ -35,18 +29,18 @@ fn timing(simulation: &Simulation, at: &str) -> String {
 }
 
 #[rstest]
-#[case::probed_at_once(&[], times(), 10)]
-#[case::another_program_decides(&[], ReadinessTimes { probe_timeout: None, ..times() }, 33)]
-#[case::its_site_is_lost(&[], ReadinessTimes { unprobed: [("a".into(), Duration::from_secs(15))].into(), ..times() }, 15)]
-#[case::failing_already(&["10.1.0.1"], times(), 33)]
+#[case::probed_at_once(&[], Witness::Server, 10)]
+#[case::another_program_decides(&[], Witness::OtherProber, 33)]
+#[case::its_site_is_lost(&[], Witness::LostSite, 15)]
+#[case::failing_already(&["10.1.0.1"], Witness::Server, 33)]
 fn a_simulation_names_the_check_of_a_member_and_its_time(
     #[case] failing: &[&str],
-    #[case] times: ReadinessTimes,
+    #[case] witness: Witness,
     #[case] seconds: u64,
 ) {
     let mut federation = with_check("http://10.1.0.1/");
     federation.fail(failing);
-    let simulation = simulate(&federation, &["a"], &times);
+    let simulation = simulate(&federation, &["a"], &[("a".into(), witness)].into());
     assert_eq!(timing(&simulation, ""), format!("3m{seconds}s (check of a)"), "the TTL is three minutes");
     let sentence = format!("a would leave the answers within {seconds}s, by its check http://10.1.0.1/");
     assert_eq!(simulation.member_checks.working[0].sentence(), sentence);
@@ -55,7 +49,7 @@ fn a_simulation_names_the_check_of_a_member_and_its_time(
 
 #[test]
 fn a_member_without_a_check_delays_only_its_own_names() {
-    let simulation = simulate(&with_check("http://10.1.0.1/"), &["a", "b"], &times());
+    let simulation = simulate(&with_check("http://10.1.0.1/"), &["a", "b"], &Witnesses::new());
     assert_eq!(timing(&simulation, ""), "4m33s (no check)");
     assert_eq!(timing(&simulation, "us1.us"), "3m10s (check of a)");
     let warnings = simulation.unchecked_warnings();
@@ -65,7 +59,7 @@ fn a_member_without_a_check_delays_only_its_own_names() {
 
 #[test]
 fn an_invalid_check_is_reported_without_its_url() {
-    let simulation = simulate(&with_check("http://user:secret@10.1.0.1/"), &["a"], &times());
+    let simulation = simulate(&with_check("http://user:secret@10.1.0.1/"), &["a"], &Witnesses::new());
     assert_eq!(timing(&simulation, ""), "4m33s (no check)");
     let message = &simulation.unchecked_warnings()[1].message;
     assert_eq!(message, "the check of a does not count: the URL must not have a user name or a password");
@@ -76,7 +70,7 @@ fn an_invalid_check_is_reported_without_its_url() {
 fn the_check_of_a_policy_replaces_that_of_the_member() {
     let mut federation = with_check("http://10.1.0.1/");
     federation.load(vec![file_policy(checked())]);
-    let simulation = simulate(&federation, &["a"], &times());
+    let simulation = simulate(&federation, &["a"], &Witnesses::new());
     assert!(!timing(&simulation, "").contains("check"));
     assert_eq!(simulation.member_checks.working, []);
 }

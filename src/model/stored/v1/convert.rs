@@ -91,7 +91,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
             is_under_traffic_control: labels.remove(TRAFFIC_CONTROL_LABEL).is_some(),
             unreadable: unreadable.into_iter().map(|(kind, why)| (kind.into(), why)).collect(),
             cordon_reason: None,
-            probe_failure: None,
+            probed: None,
             is_host: false,
             check: None,
             identity: None,
@@ -112,7 +112,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
 impl From<&crate::ClusterFact> for ClusterFact {
     fn from(fact: &crate::ClusterFact) -> Self {
         let crate::ClusterFact { ready, offline, region, availability_zones, mut labels, cordoned, release, .. } =
-            fact.clone();
+            fact.with_conditions(crate::member::Evidence::of(fact).conditions());
         labels.remove(TRAFFIC_CONTROL_LABEL);
         if fact.is_under_traffic_control {
             labels.insert(TRAFFIC_CONTROL_LABEL.to_owned(), "true".to_owned());

@@ -12,6 +12,7 @@ use mcdns_model::{
     Scope, Timestamp,
     collections::SortedMap,
     discovery::targets,
+    member::HealthOptions,
     report::{ListId, ListState, Lists},
     site::{
         Contact, Link, SiteOptions, SiteRole,
@@ -79,7 +80,10 @@ fn sighting(key: &ObjectKey, object: &Object, evidence: Evidence) -> Option<Chan
 fn start(name: &str, role: SiteRole, awaits_publishers: bool, now: Timestamp) -> Server {
     let setup = Setup {
         engine: mcdns_engine::Setup {
-            options: Options { grace_seconds: 86_400, ..Options::default() },
+            options: Options {
+                health: HealthOptions { grace_seconds: 86_400, ..HealthOptions::default() },
+                ..Options::default()
+            },
             traffic: TrafficOptions { awaits_publishers, ..TrafficOptions::default() },
             ..site::setup().engine
         },

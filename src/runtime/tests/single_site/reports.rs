@@ -4,7 +4,7 @@
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, Inventory, InventoryReport, NodeFact, ObjectKey, Observation, Resource,
     ResourceKind, Scope, Timestamp,
-    health::Health,
+    member::Health,
     report::{ListId, ListState, Lists},
 };
 use mcdns_runtime::{Change, Input};

@@ -32,7 +32,8 @@ fn members(state: &State) -> String {
     let facts = state.engine().facts();
     let mut text = String::new();
     for (name, member) in facts.cluster_states() {
-        let condition = member.fact().ready.as_ref().map(|ready| (ready.status, ready.since, ready.reason.as_deref()));
+        let condition =
+            member.conditions.ready.as_ref().map(|ready| (ready.status, ready.since, ready.reason.as_deref()));
         write!(text, "{name}={:?},{:?},{:?},{} ", member.phase, condition, member.site, member.observed).unwrap();
     }
     for (name, reading) in facts.own_readings() {

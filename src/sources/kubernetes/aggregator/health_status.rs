@@ -4,27 +4,21 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use mcdns_crds::FIELD_MANAGER;
-use mcdns_model::{ClusterName, Inventory, Timestamp};
+use mcdns_model::{
+    ClusterName, Inventory, Timestamp,
+    member::{HealthMode, HealthOptions},
+};
 use tokio::time::Instant;
 
 use super::Pending;
-use crate::kubernetes::{
-    HealthMode, HealthOptions,
-    member::{Member, WrittenHealth},
-    now,
-};
-
-/// Number of probe periods after which the health conditions of a KubeFedCluster expire, unless they are rewritten.
-const FRESH_PERIODS: u32 = 3;
+use crate::kubernetes::{member::Member, now};
 
 /// Who writes the health of members.
 pub(super) struct HealthStatus {
     options: HealthOptions,
-    started: Instant,
     /// The field manager that last wrote the status of each KubeFedCluster.
     writers: BTreeMap<ClusterName, String>,
     /// When another controller last wrote cluster health, and its field manager.
@@ -35,24 +29,13 @@ pub(super) struct HealthStatus {
 
 impl HealthStatus {
     pub(super) fn new(options: HealthOptions) -> Self {
-        Self {
-            options,
-            started: Instant::now(),
-            writers: BTreeMap::new(),
-            other_writer: None,
-            with_verdict: BTreeSet::new(),
-        }
-    }
-
-    /// How long health conditions in the host stay valid.
-    pub(super) fn lifetime(&self) -> Duration {
-        self.options.period * FRESH_PERIODS
+        Self { options, writers: BTreeMap::new(), other_writer: None, with_verdict: BTreeSet::new() }
     }
 
     /// Returns the effective health mode and the reason for it.
     pub(super) fn mode(&self) -> (HealthMode, String) {
         match (self.options.mode, &self.other_writer) {
-            (HealthMode::Auto, Some((at, writer))) if at.elapsed() < self.lifetime() => {
+            (HealthMode::Auto, Some((at, writer))) if at.elapsed() < self.options.status_lifetime() => {
                 (HealthMode::Observe, format!("{writer} writes the status of KubeFedClusters"))
             }
             (HealthMode::Auto, _) => (HealthMode::Own, "nobody else writes the status of KubeFedClusters".to_owned()),
@@ -87,25 +70,10 @@ impl HealthStatus {
         pending.verdicts.remove(name);
     }
 
-    /// Records when the health of a cluster was last written, and by whom. Clocks may be skewed, so a change is dated
-    /// by when it was observed.
+    /// Records when the status of a cluster was last written, and by whom.
     pub(super) fn record_probe_time(&mut self, name: &ClusterName, member: &mut Member, probed: Option<Timestamp>) {
-        let lifetime = self.lifetime();
-        let Some(probed) = probed else {
-            member.written = None;
-            return;
-        };
-        let is_recent = match member.written {
-            Some(before) if before.probed == probed => return,
-            Some(_) => true,
-            // There is no earlier value to compare with, so the timestamp is compared with the local clock.
-            None => now().0.abs_diff(probed.0) < u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX),
-        };
-        let long_ago = || Instant::now().checked_sub(lifetime).unwrap_or(self.started);
-        let seen = if is_recent { Instant::now() } else { long_ago() };
-        let unexpired = member.written.filter(|before| before.seen.elapsed() < lifetime);
-        let fresh_since = unexpired.map_or(seen, |before| before.fresh_since);
-        member.written = Some(WrittenHealth { probed, seen, fresh_since });
+        let seen = Instant::now();
+        let is_recent = member.status_writes.observe(probed, now(), seen.into_std());
         if is_recent && let Some(writer) = self.writers.get(name).filter(|writer| *writer != FIELD_MANAGER) {
             self.other_writer = Some((seen, writer.clone()));
         }

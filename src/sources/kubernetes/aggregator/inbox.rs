@@ -4,7 +4,7 @@
 //! or an Argo CD cluster Secret.
 
 use mcdns_crds::StandingChange;
-use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, health::ProbeOutcome};
+use mcdns_model::{ClusterName, ObjectKey, Observation, Timestamp, member::ProbeOutcome};
 use mcdns_sites::{
     operations::Sightings,
     report::{Unusable, Version},
@@ -12,7 +12,6 @@ use mcdns_sites::{
 use tokio::sync::mpsc;
 
 use crate::kubernetes::{
-    health::ProbeCause,
     host_status::{ClusterLocation, StatusObject},
     member_spec::MemberSpec,
 };
@@ -65,9 +64,9 @@ pub(in crate::kubernetes) enum Message {
     /// The same UID, sent before the watches start, to detect duplicate Argo CD clusters.
     Identified(SenderId, String),
     /// A health probe has ended. The outcome is `None` if the member has no client.
-    Probed(SenderId, Option<ProbeOutcome>, ProbeCause, Timestamp),
-    /// The check of this cluster has turned from passing to failing.
-    CheckFailed(ClusterName),
+    Probed(SenderId, Option<ProbeOutcome>, Timestamp),
+    /// There is a sign that this member is lost.
+    Suspect(ClusterName),
     /// Requests immediate probes of the unready members. The enclosed channel closes once the batch with their results
     /// is dropped.
     RenewHealth(mpsc::Sender<()>),

@@ -30,7 +30,7 @@ pub(super) struct MemberInventory {
 /// The entry that is in effect for a cluster.
 struct ClusterEntry {
     object: Arc<Object>,
-    /// The object as last sent, with its effective health.
+    /// The object as last sent, with what this replica has observed.
     emitted: Option<Arc<Object>>,
 }
 
@@ -104,8 +104,7 @@ impl MemberInventory {
             && let Some(Object { resource: Resource::Cluster(fact), .. }) = object.as_mut().map(Arc::make_mut)
         {
             let known = self.inventories.entry(&key).cloned().unwrap_or_default();
-            fact.ready = known.ready;
-            fact.offline = known.offline;
+            **fact = fact.with_conditions(known.written_conditions());
         }
         self.inventories.set(key, object);
     }

@@ -10,7 +10,7 @@ use mcdns_crds::StandingChange;
 use mcdns_model::{
     ObjectRef, ResourceKind, Scope, WorkloadRef,
     check::{Finding, Reason, Severity},
-    health::ProbeOutcome,
+    member::ProbeOutcome,
     report::{DISCOVERY_CONDITION, ListId, ListState, Lists, SiteReport},
     site::{Statement, config},
 };
@@ -180,7 +180,7 @@ mod tests {
 
     use super::{Arc, ListId, ListState, ResourceKind, Scope};
     use crate::{
-        kubernetes::{HealthOptions, Kubernetes, Options},
+        kubernetes::{Kubernetes, Options},
         objects::managed_selector,
     };
 
@@ -198,7 +198,7 @@ mod tests {
         let options = Options {
             system_namespace: "kube-federation-system".to_owned(),
             selector: managed_selector(),
-            health: HealthOptions::default(),
+            health: mcdns_model::member::HealthOptions::default(),
             host_only: false,
             endpoint_groups: Vec::new(),
         };

@@ -16,13 +16,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, PoisonError},
-    time::Duration,
 };
 
 use mcdns_model::{
     ClusterFact, ClusterName, Object, ObjectKey, Observation, ResourceKind, Scope, collections::SortedMap,
 };
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::Instant};
 
 use super::{Message, Pending, Removal, Sender, SenderId, discovery::has_listed_imports};
 use crate::kubernetes::{
@@ -113,9 +112,10 @@ impl Members {
         self.retained.keys()
     }
 
-    /// Returns the members whose health conditions in the host are older than `lifetime`, but still in use.
-    pub(super) fn with_expired_health(&self, lifetime: Duration) -> Vec<ClusterName> {
-        let expired = self.iter().filter(|(_, member)| member.written_counts && !member.has_fresh_health(lifetime));
+    /// Returns the members whose written status has expired, but is still in use.
+    pub(super) fn with_expired_status(&self) -> Vec<ClusterName> {
+        let now = Instant::now().into_std();
+        let expired = self.iter().filter(|(_, member)| member.status_writes.needs_review(now));
         expired.map(|(name, _)| Arc::clone(name)).collect()
     }
 

@@ -8,7 +8,7 @@ use mcdns_crds::{Standing, StandingChange, StandingKey};
 use mcdns_model::{
     ClusterName, InventoryReport, Object, ObjectKey, Observation, Resource, ResourceKind,
     collections::{SortedMap, StableSort as _},
-    health::Verdict,
+    member::Verdict,
 };
 use mcdns_sites::{operations::Sightings, report::Version};
 use tokio::{sync::mpsc, time::Instant};

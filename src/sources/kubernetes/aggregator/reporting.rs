@@ -6,9 +6,8 @@ use mcdns_model::{
     ClusterName, Inventory, ObjectKey, ObjectRef, Resource, ResourceKind, Unreadable,
     check::{Finding, Help, Reason, Severity},
     collections::SortedMap,
-    command,
-    health::ProbeOutcome,
-    help,
+    command, help,
+    member::ProbeOutcome,
 };
 use tokio::sync::watch;
 
@@ -204,7 +203,7 @@ fn health_report(member: &Member, health: &HealthStatus) -> HealthReport {
         why,
         outcome: member.monitor.outcome().cloned(),
         probed: member.probed,
-        written_counts: member.written_counts,
+        written_counts: member.status_writes.is_current(),
     }
 }
 

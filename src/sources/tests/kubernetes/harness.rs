@@ -13,11 +13,11 @@ use mcdns_model::{
     ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
     discovery::DiscoveryOptions,
-    health::{Health, Verdict},
+    member::{Evidence, Health, HealthMode, HealthOptions, Verdict},
 };
 use mcdns_sources::{
     KubernetesBatch,
-    kubernetes::{Handle, HealthMode, HealthOptions, Kubernetes, Options, Progress, Report},
+    kubernetes::{Handle, Kubernetes, Options, Progress, Report},
     objects::managed_selector,
 };
 use mcdns_zone::Zone;
@@ -230,7 +230,7 @@ impl Observer {
 
     /// Returns the health that the KubeFedCluster of a member reports.
     pub(crate) fn health(&self, name: &str) -> Option<Health> {
-        Some(Health::from_readiness(self.cluster(name)?.readiness()))
+        Some(Evidence::of(self.cluster(name)?).health())
     }
 
     /// True if this object is known.

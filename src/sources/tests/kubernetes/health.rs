@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use mcdns_model::{ClusterName, ConditionStatus, ObjectKey, ResourceKind, Timestamp};
-use mcdns_sources::kubernetes::HealthMode;
+use mcdns_model::{ClusterName, ConditionStatus, ObjectKey, ResourceKind, Timestamp, member::HealthMode};
 use serde_json::{Value, json};
 use support::api_server::Fault;
 use tokio::time::Instant;
@@ -42,7 +41,7 @@ use jiff_time::from_now;
 
 /// Reason of the condition Ready as reported.
 fn ready(observer: &Observer) -> Option<(ConditionStatus, String)> {
-    let ready = observer.cluster("us")?.ready.as_ref()?;
+    let ready = observer.engine.facts().cluster_state("us")?.conditions.ready.as_ref()?;
     Some((ready.status, ready.reason.as_deref().unwrap_or_default().to_owned()))
 }
 
@@ -183,7 +182,7 @@ async fn the_grace_period_continues_after_the_other_controller_stops() {
             ready(observer) == Some((ConditionStatus::False, "ClusterNotReady".to_owned()))
         })
         .await;
-    let since = observer.cluster("us").and_then(|cluster| cluster.ready.as_ref()?.since);
+    let since = observer.engine.facts().cluster_state("us").and_then(|cluster| cluster.since);
     let first: jiff::Timestamp = "2026-01-01T00:00:00Z".parse().expect("a time");
     assert_eq!(since, Some(Timestamp(first.as_millisecond())));
 }
@@ -310,7 +309,7 @@ async fn a_failed_check_replaces_a_hanging_probe_with_one_that_decides() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let failed_at = Instant::now();
-    observer.handle.note_failed_check(us());
+    observer.handle.suspect(us());
     observer.until("it is lost", |observer| observer.verdicts[&us()].ready.status == ConditionStatus::Unknown).await;
     assert!(failed_at.elapsed() < federation.options.health.timeout.mul_f32(1.5));
     assert_eq!(member.requests("/readyz"), before + 2);
@@ -325,8 +324,8 @@ async fn a_failed_check_causes_one_probe_unless_another_controller_writes_health
         let mut observer = federation.observe();
         observer.next().await;
         let before = federation.member("us").requests("/readyz");
-        observer.handle.note_failed_check(us());
-        observer.handle.note_failed_check("of-another-site".into());
+        observer.handle.suspect(us());
+        observer.handle.suspect("of-another-site".into());
         tokio::time::sleep(Duration::from_secs(30)).await;
         assert_eq!(federation.member("us").requests("/readyz"), before + probes);
     }

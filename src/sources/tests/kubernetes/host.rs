@@ -2,7 +2,7 @@
 //! *standings*).
 
 use mcdns_crds::{StandingKey, StandingKind, standing::digest};
-use mcdns_model::{ClusterName, EndpointFamily, LoadBalancerItem, ObjectKey, Resource, ResourceKind, health::Health};
+use mcdns_model::{ClusterName, EndpointFamily, LoadBalancerItem, ObjectKey, Resource, ResourceKind, member::Health};
 use mcdns_sources::kubernetes::Report;
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, host_resources};

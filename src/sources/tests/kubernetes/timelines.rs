@@ -2,8 +2,10 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use mcdns_model::discovery::{KarmadaMembers, SourceKind};
-use mcdns_sources::kubernetes::HealthMode;
+use mcdns_model::{
+    discovery::{KarmadaMembers, SourceKind},
+    member::HealthMode,
+};
 use serde_json::json;
 use support::api_server::{ApiServer, Fault, Resource};
 use tokio::time::{Instant, timeout_at};
@@ -45,13 +47,13 @@ fn apply(federation: &Federation, observer: &Observer, event: Event, second: u64
                 "lastProbeTime": probed.to_string(), "lastTransitionTime": "2026-01-01T00:00:00Z"}]});
             federation.host.put(object);
         }
-        Event::CheckFails => observer.handle.note_failed_check("us".into()),
+        Event::CheckFails => observer.handle.suspect("us".into()),
     }
 }
 
 /// The status and the reason of the Ready condition that the engine uses.
 fn readiness(observer: &Observer) -> Option<String> {
-    let ready = observer.engine.facts().cluster_state("us")?.fact().ready.as_ref()?;
+    let ready = observer.engine.facts().cluster_state("us")?.conditions.ready.as_ref()?;
     Some(format!("{:?} {}", ready.status, ready.reason.as_deref().unwrap_or("-")))
 }
 

@@ -11,7 +11,7 @@ use e2e::{
     Mcdns, World,
     api::kinds,
     dns,
-    mcdns::{Wanted, command},
+    mcdns::{FINDINGS, Wanted, command},
     objects::{SYSTEM, domain, merge, service},
     programs,
     server::ADMINISTRATOR,
@@ -327,8 +327,7 @@ fn until_held(mcdns: &Mcdns, reason: &str) -> String {
 #[track_caller]
 fn until_no_other_warning(mcdns: &Mcdns) {
     wait_for("only notes", || {
-        // The last release, which may run here, has no parameter `exact`.
-        let (_, page) = mcdns.page("/api/v1/findings?limit=1000")?;
+        let (_, page) = mcdns.page(FINDINGS)?;
         let parsed: Value = serde_json::from_str(&page).map_err(|_| page.clone())?;
         let findings = parsed["items"].as_array().ok_or(page)?;
         let mut serious: Vec<_> =

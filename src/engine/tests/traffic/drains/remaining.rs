@@ -1,7 +1,5 @@
 //! Addresses that a drained cluster has in common with another.
 
-use std::time::Duration;
-
 use builders::service;
 use mcdns_engine::{Scenario, Simulation, Simulator};
 use mcdns_model::traffic::DrainPhase;
@@ -18,7 +16,7 @@ fn message(federation: &Federation) -> String {
 }
 
 fn simulate(federation: &Federation, scenario: &Scenario) -> Simulation {
-    Simulator::new(&federation.engine).simulate(scenario, Duration::ZERO).expect("a simulation")
+    Simulator::new(&federation.engine).simulate(scenario).expect("a simulation")
 }
 
 #[rstest]

@@ -4,7 +4,7 @@ use builders::files::{Files, slice};
 use mcdns_model::{
     ObjectKey, ResourceKind,
     discovery::{KarmadaMembers, SourceKind},
-    health::Health,
+    member::Health,
 };
 use serde_json::{Value, json};
 use support::api_server::{ApiServer, Fault, Resource};
@@ -97,7 +97,7 @@ fn clusters_and_bindings_give_placement_and_addresses() {
 
     put(&mut files, &binding("Service", "web", &[("k1", Value::Null), ("k2", json!({"loadBalancer": {}}))], &[]));
     assert_eq!(files.addresses(GLOBAL), BOTH);
-    files.wait(files.engine.facts().options().grace_seconds);
+    files.wait(files.engine.facts().options().health.grace_seconds);
     assert_eq!(files.addresses(GLOBAL), [BOTH[0]], "a failed apply keeps the address, and an empty status does not");
     put(&mut files, &service(&json!({"mcdns.io/publish": "false"}), "203.0.113.9"));
     assert_eq!(files.engine.inspect().record_ids().count(), 0);

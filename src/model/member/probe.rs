@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::Timestamp;
+use crate::{Condition, Timestamp, check::Help};
 
 /// How a probe of `/readyz` (else `/healthz`) went.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +19,28 @@ pub enum ProbeOutcome {
     NotReachable(String),
     /// It was not probed: the KubeFedCluster or its Secret is missing or wrong.
     Misconfigured(String),
+}
+
+/// What one replica's probes say about a member, after the thresholds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Probed {
+    /// Condition `Ready`.
+    pub ready: Condition,
+    /// Condition `Offline`.
+    pub offline: Condition,
+    /// Why the probes fail.
+    pub failure: Option<ProbeFailure>,
+    /// See [`StatusWrites::review`](super::StatusWrites::review).
+    pub is_status_current: bool,
+}
+
+/// A failing probe of a cluster's API server, in words for an operator.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProbeFailure {
+    /// What has happened, in a sentence that names the cluster.
+    pub message: Arc<str>,
+    /// What to do.
+    pub help: Arc<Help>,
 }
 
 /// The conditions and the locality of a member. If mcdns maintains the status of the KubeFedCluster, the leader writes
@@ -42,8 +64,7 @@ pub struct Verdict {
 pub struct VerdictCondition {
     /// True, False or Unknown.
     pub status: crate::ConditionStatus,
-    /// `ClusterReady`, `ClusterNotReady`, `ClusterReachable`, `ClusterNotReachable`, `Unauthorized`,
-    /// `CertificateRejected` or `Misconfigured`.
+    /// `ClusterReady`, `ClusterReachable` or an [`UnreadyReason`](super::UnreadyReason).
     pub reason: &'static str,
     /// What is wrong, and the next step for a person.
     pub message: String,

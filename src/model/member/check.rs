@@ -48,7 +48,7 @@ impl CheckState {
 
 impl ClusterCheck {
     /// Returns the `previous` check if it has this URL, and otherwise a pending one.
-    pub(super) fn of(url: &Arc<str>, previous: Option<&Self>) -> Self {
+    pub fn of(url: &Arc<str>, previous: Option<&Self>) -> Self {
         let pending =
             || Self { url: url.clone(), state: CheckState::Pending, reason: String::new(), has_turned: false };
         previous.filter(|previous| previous.url == *url).cloned().unwrap_or_else(pending)
@@ -56,7 +56,8 @@ impl ClusterCheck {
 
     /// Returns the check after a result. A load balancer's addresses change, so a verdict stays while new ones await
     /// their first probe.
-    pub(crate) fn after(&self, state: CheckState, reason: String) -> Self {
+    #[must_use]
+    pub fn after(&self, state: CheckState, reason: String) -> Self {
         if state == CheckState::Pending && matches!(self.state, CheckState::Passing | CheckState::Failing) {
             return self.clone();
         }

@@ -22,22 +22,15 @@
 
 use std::{mem::discriminant, sync::Arc};
 
-use super::{ProbeOutcome, Verdict, VerdictCondition};
+use super::{HealthOptions, ProbeOutcome, UnreadyReason, Verdict, VerdictCondition};
 use crate::{ClusterFact, Condition, ConditionStatus, Timestamp};
-
-/// How many results in a row change the readiness of a member.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Thresholds {
-    /// Failed probes after which a Ready cluster is no longer Ready; 0 counts as 1.
-    pub failure: u32,
-    /// Successful probes after which a cluster is Ready again; 0 counts as 1.
-    pub success: u32,
-}
 
 /// What is known about the readiness of one member from probes.
 #[derive(Debug, Clone)]
 pub struct Monitor {
-    thresholds: Thresholds,
+    options: HealthOptions,
+    /// Whether one failure suffices in the next result.
+    is_suspected: bool,
     /// Whether the Ready condition was true before the first probe, and its transition time.
     written: Option<(bool, Timestamp)>,
     current: Option<Current>,
@@ -60,8 +53,17 @@ struct Current {
 
 impl Monitor {
     /// A member that was never probed.
-    pub fn new(thresholds: Thresholds) -> Self {
-        Self { thresholds, written: None, current: None, streak: 0, last: None, first_probed: None, probed: None }
+    pub fn new(options: HealthOptions) -> Self {
+        Self {
+            options,
+            is_suspected: false,
+            written: None,
+            current: None,
+            streak: 0,
+            last: None,
+            first_probed: None,
+            probed: None,
+        }
     }
 
     /// Starts from the conditions in the status, so that a condition which the first probe confirms keeps its time. Has
@@ -71,18 +73,17 @@ impl Monitor {
             cluster.ready.as_ref().and_then(|ready| Some((ready.status == ConditionStatus::True, ready.since?)));
     }
 
+    /// Lets the next result decide alone whether a Ready member is unready, because there is another sign of an outage.
+    /// Returns whether the member is Ready.
+    pub fn suspect(&mut self) -> bool {
+        self.is_suspected = self.outcome() == Some(&ProbeOutcome::Ready);
+        self.is_suspected
+    }
+
     /// Records the result of a probe that ended at `at`. Returns whether anything but the time of the last probe
     /// changed.
     pub fn take(&mut self, outcome: ProbeOutcome, at: Timestamp) -> bool {
-        self.record(outcome, at, self.thresholds.failure)
-    }
-
-    /// Like [`Monitor::take`], but one failure suffices, because the member's check has just failed too.
-    pub fn take_after_failed_check(&mut self, outcome: ProbeOutcome, at: Timestamp) -> bool {
-        self.record(outcome, at, 1)
-    }
-
-    fn record(&mut self, outcome: ProbeOutcome, at: Timestamp, failure_threshold: u32) -> bool {
+        let failure_threshold = if std::mem::take(&mut self.is_suspected) { 1 } else { self.options.failure_threshold };
         self.probed = Some(at);
         let ok = outcome == ProbeOutcome::Ready;
         let Some(current) = &mut self.current else {
@@ -102,7 +103,7 @@ impl Monitor {
         });
         self.streak = if continues_streak { self.streak.saturating_add(1) } else { 1 };
         self.last = Some(outcome.clone());
-        let needed = if ok { self.thresholds.success } else { failure_threshold };
+        let needed = if ok { self.options.success_threshold } else { failure_threshold };
         if self.streak < needed.max(1) {
             return false;
         }
@@ -184,12 +185,14 @@ fn ready(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
     use ConditionStatus::{False, True, Unknown};
     match outcome {
         ProbeOutcome::Ready => (True, "ClusterReady", "the API server is ready".to_owned()),
-        ProbeOutcome::NotReady(said) => {
-            (False, "ClusterNotReady", format!("the API server is not ready: {said}; check its /readyz?verbose"))
-        }
+        ProbeOutcome::NotReady(said) => (
+            False,
+            UnreadyReason::NotReady.as_str(),
+            format!("the API server is not ready: {said}; check its /readyz?verbose"),
+        ),
         ProbeOutcome::Unauthorized(said) => (
             Unknown,
-            "Unauthorized",
+            UnreadyReason::Unauthorized.as_str(),
             format!(
                 "the API server rejected the token: {said}; run `mcdns join NAME` again to renew it, and not through \
                  a gateway such as Rancher or Teleport, or check RBAC in the member"
@@ -197,16 +200,16 @@ fn ready(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
         ),
         ProbeOutcome::CertificateRejected(said) => (
             Unknown,
-            "CertificateRejected",
+            UnreadyReason::CertificateRejected.as_str(),
             format!("the API server's certificate is not accepted: {said}; correct spec.caBundle or spec.apiEndpoint"),
         ),
         ProbeOutcome::NotReachable(said) => (
             Unknown,
-            "ClusterNotReachable",
+            UnreadyReason::NotReachable.as_str(),
             format!("the API server cannot be reached: {said}; check spec.apiEndpoint, the network and the server"),
         ),
         ProbeOutcome::Misconfigured(said) => {
-            (Unknown, "Misconfigured", format!("the cluster cannot be probed: {said}"))
+            (Unknown, UnreadyReason::Misconfigured.as_str(), format!("the cluster cannot be probed: {said}"))
         }
     }
 }
@@ -218,11 +221,17 @@ fn offline(outcome: &ProbeOutcome) -> (ConditionStatus, &'static str, String) {
         ProbeOutcome::Ready | ProbeOutcome::NotReady(_) | ProbeOutcome::Unauthorized(_) => {
             (False, "ClusterReachable", "cluster is reachable".to_owned())
         }
-        ProbeOutcome::NotReachable(_) => (True, "ClusterNotReachable", "cluster is not reachable".to_owned()),
-        ProbeOutcome::CertificateRejected(_) => {
-            (Unknown, "CertificateRejected", "the server's identity could not be verified".to_owned())
+        ProbeOutcome::NotReachable(_) => {
+            (True, UnreadyReason::NotReachable.as_str(), "cluster is not reachable".to_owned())
         }
-        ProbeOutcome::Misconfigured(_) => (Unknown, "Misconfigured", "the cluster was not probed".to_owned()),
+        ProbeOutcome::CertificateRejected(_) => (
+            Unknown,
+            UnreadyReason::CertificateRejected.as_str(),
+            "the server's identity could not be verified".to_owned(),
+        ),
+        ProbeOutcome::Misconfigured(_) => {
+            (Unknown, UnreadyReason::Misconfigured.as_str(), "the cluster was not probed".to_owned())
+        }
     }
 }
 
@@ -231,7 +240,7 @@ mod tests {
     use super::*;
 
     fn monitor() -> Monitor {
-        Monitor::new(Thresholds { failure: 3, success: 1 })
+        Monitor::new(HealthOptions::default())
     }
 
     fn ok() -> ProbeOutcome {
@@ -316,9 +325,11 @@ mod tests {
     fn a_failed_check_lowers_the_threshold_for_one_probe_only() {
         let mut monitor = monitor();
         monitor.take(ok(), Timestamp(1));
-        assert!(!monitor.take_after_failed_check(ok(), Timestamp(2)));
+        assert!(monitor.suspect());
+        assert!(!monitor.take(ok(), Timestamp(2)));
         assert!(!monitor.take(lost(), Timestamp(3)));
-        assert!(monitor.take_after_failed_check(lost(), Timestamp(4)));
+        assert!(monitor.suspect());
+        assert!(monitor.take(lost(), Timestamp(4)));
         assert_eq!(said(&monitor), (ConditionStatus::Unknown, 4, 4));
     }
 
@@ -358,7 +369,9 @@ mod tests {
     #[test]
     fn another_reason_does_not_start_the_grace_anew() {
         let mut monitor = monitor();
-        monitor.take_after_failed_check(lost(), Timestamp(1));
+        for _ in 0..3 {
+            monitor.take(lost(), Timestamp(1));
+        }
         for at in 2..5 {
             monitor.take(bad(), Timestamp(at));
         }
@@ -384,7 +397,8 @@ mod tests {
 
     #[test]
     fn a_threshold_of_zero_is_one() {
-        let mut eager = Monitor::new(Thresholds { failure: 0, success: 0 });
+        let mut eager =
+            Monitor::new(HealthOptions { failure_threshold: 0, success_threshold: 0, ..HealthOptions::default() });
         eager.take(ok(), Timestamp(1));
         assert!(eager.take(lost(), Timestamp(2)));
         assert!(eager.take(ok(), Timestamp(3)));

@@ -1,0 +1,221 @@
+//! Judges a member by all evidence about it.
+//!
+//! The Ready condition comes from the first row that applies:
+//!
+//! | Evidence | Ready |
+//! |---|---|
+//! | A linked site reported the member as Ready, and has stopped reporting on it | Unknown |
+//! | That site's heartbeat is overdue, and the member's check has turned to failing | Unknown |
+//! | The entry is no KubeFedCluster, and has no condition or the same outage as this site's report | as reported |
+//! | The written status has expired, and this server has probed the API server | as probed |
+//! | Otherwise | as written |
+//!
+//! An unreachable cluster may still serve traffic, so a member that is not Ready keeps its targets for the grace period.
+//! If it has a check, the result of that decides instead:
+//!
+//! | Ready | No result of a check | The check passes | The check fails |
+//! |---|---|---|---|
+//! | True | `Ready` | `Ready` | `Returning` for one grace period, then `Ready` |
+//! | Otherwise | `InGrace`, then `GraceOver` | `KeptByCheck` for 24 hours | `CheckFailed` |
+//!
+//! A cordon overrides both tables. A Remedy of Karmada counts as an outage whose grace period is over, whatever the check
+//! says. So if it applies to all clusters, their names still keep their addresses.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use super::{CheckState, ClusterCheck, ClusterPhase, Conditions, Health, HealthOptions, UnreadyReason};
+use crate::{ClusterFact, Condition, ConditionStatus, Timestamp, traffic::after};
+
+/// How long a passing check keeps the last known addresses of a cluster that is not Ready. It is also the default
+/// `maxStale` of a policy.
+pub(crate) const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
+
+/// Everything that a server knows about whether one member lives.
+#[derive(Debug, Clone, Copy)]
+pub struct Evidence<'a> {
+    /// The object that lists the member, with its written status and this server's probes of its API server.
+    pub entry: &'a ClusterFact,
+    /// The Ready condition in this site's report, if the server takes any of the member's objects from there.
+    pub reported: Option<&'a Condition>,
+    /// What is wrong with the linked site that supplies the entry.
+    pub site_outage: Option<SiteOutage>,
+    /// The member's check.
+    pub check: Option<&'a ClusterCheck>,
+    /// Whether a person has taken the member out.
+    pub is_cordoned: bool,
+    /// [`Judgement::first_unready`] of the previous judgement.
+    pub first_unready: Option<Timestamp>,
+}
+
+/// Why the data of a linked site about a member may be out of date.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SiteOutage {
+    /// Since this time, the heartbeat of every site that reports the member as Ready has been overdue.
+    Overdue(Timestamp),
+    /// The site has been silent since this time.
+    Silent(Timestamp),
+    /// The site has had no leader since this time.
+    Leaderless(Timestamp),
+    /// The member has left the site's report, and its removal is held.
+    NoLongerReported,
+}
+
+/// What follows from the [`Evidence`] about a member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Judgement {
+    /// The conditions in effect.
+    pub conditions: Conditions,
+    /// Whether the member is Ready.
+    pub health: Health,
+    /// How its targets are treated.
+    pub phase: ClusterPhase,
+    /// When its health last changed, according to the conditions.
+    pub since: Option<Timestamp>,
+    /// When this server first saw the current outage.
+    pub first_unready: Option<Timestamp>,
+    /// When the current outage began: the earlier of `since` and `first_unready`. It is never in the future, even if the
+    /// writer of the condition has a wrong clock.
+    pub unready_since: Option<Timestamp>,
+    /// Whether there is a sign of an outage that one failed probe of the API server would confirm.
+    pub wants_probe: bool,
+}
+
+impl<'a> Evidence<'a> {
+    /// Returns the evidence that an entry has by itself.
+    pub fn of(entry: &'a ClusterFact) -> Self {
+        Self { entry, reported: None, site_outage: None, check: None, is_cordoned: false, first_unready: None }
+    }
+
+    /// Applies both tables. Without a clock, the grace period counts as over.
+    pub fn judge(&self, options: &HealthOptions, now: Option<Timestamp>) -> Judgement {
+        let conditions = self.conditions();
+        let (health, since) = self.readiness(&conditions);
+        // The earliest time stays, because the clock may be set back.
+        let earliest = self.first_unready.into_iter().chain(now).min();
+        let first_unready = if health == Health::Ready { None } else { earliest };
+        let unready_since = first_unready.map(|seen| since.map_or(seen, |written| written.min(seen)));
+        let phase = if self.is_cordoned {
+            ClusterPhase::Cordoned
+        } else if health == Health::Ready {
+            self.phase_while_ready(since, options, now)
+        } else {
+            self.phase_while_unready(unready_since, options, now)
+        };
+        Judgement {
+            conditions,
+            health,
+            phase,
+            since,
+            first_unready,
+            unready_since,
+            wants_probe: self.has_check_turned(),
+        }
+    }
+
+    /// Applies the first table.
+    pub fn conditions(&self) -> Conditions {
+        let own = self.probed_or_written();
+        let ready = self.of_lost_site(&own).or_else(|| self.of_own_report(&own)).or(own.ready);
+        Conditions { ready, offline: own.offline }
+    }
+
+    /// Returns [`Judgement::health`], which does not depend on the time.
+    pub fn health(&self) -> Health {
+        self.readiness(&self.conditions()).0
+    }
+
+    fn readiness(&self, conditions: &Conditions) -> (Health, Option<Timestamp>) {
+        if self.entry.is_under_traffic_control {
+            return (Health::NotReady, Some(Timestamp(0)));
+        }
+        (conditions.health(), conditions.since())
+    }
+
+    fn probed_or_written(&self) -> Conditions {
+        let ClusterFact { ready, offline, .. } = self.entry;
+        match &self.entry.probed {
+            Some(probed) if !probed.is_status_current => Conditions {
+                ready: Some(with_later_transition(&probed.ready, ready.as_ref())),
+                offline: Some(with_later_transition(&probed.offline, offline.as_ref())),
+            },
+            _ => self.entry.written_conditions(),
+        }
+    }
+
+    /// An entry such as a Secret of Argo CD has no status. It gets the reported start of an outage, so that a new replica
+    /// does not begin the grace period again.
+    fn of_own_report(&self, own: &Conditions) -> Option<Condition> {
+        let reported = self.reported?;
+        let shares_outage = own.health() != Health::Ready && reported.status != ConditionStatus::True;
+        let applies = self.entry.inventory.is_some() && (own.ready.is_none() || shares_outage);
+        applies.then(|| reported.clone())
+    }
+
+    /// A member that was already unready keeps its condition, so that its grace period does not restart.
+    fn of_lost_site(&self, own: &Conditions) -> Option<Condition> {
+        let (since, reason) = match self.site_outage? {
+            _ if own.health() != Health::Ready => return None,
+            SiteOutage::Overdue(_) if !self.has_check_turned() => return None,
+            SiteOutage::Overdue(since) => (Some(since), UnreadyReason::HeartbeatOverdue),
+            SiteOutage::Silent(since) => (Some(since), UnreadyReason::SiteSilent),
+            SiteOutage::Leaderless(since) => (Some(since), UnreadyReason::SiteLeaderless),
+            SiteOutage::NoLongerReported => (None, UnreadyReason::NoLongerReported),
+        };
+        Some(Condition { status: ConditionStatus::Unknown, since, reason: Some(reason.as_str().into()) })
+    }
+
+    fn phase_while_ready(
+        &self,
+        since: Option<Timestamp>,
+        options: &HealthOptions,
+        now: Option<Timestamp>,
+    ) -> ClusterPhase {
+        let grace_end = since.map(|since| since.plus_seconds(options.grace_seconds));
+        match (self.check_state(), pending(grace_end, now)) {
+            (Some(CheckState::Failing), Some(until)) => ClusterPhase::Returning { until },
+            _ => ClusterPhase::Ready,
+        }
+    }
+
+    fn phase_while_unready(
+        &self,
+        since: Option<Timestamp>,
+        options: &HealthOptions,
+        now: Option<Timestamp>,
+    ) -> ClusterPhase {
+        let grace_end = since.map(|since| since.plus_seconds(options.grace_seconds));
+        // Without a clock, a passing check never expires.
+        let expiry = after(since.unwrap_or(Timestamp(0)), DEFAULT_MAX_STALE);
+        match (self.check_state(), pending(grace_end, now)) {
+            (Some(CheckState::Failing), _) => ClusterPhase::CheckFailed,
+            (Some(CheckState::Passing), _) if now.is_none_or(|now| now < expiry) => {
+                ClusterPhase::KeptByCheck { until: expiry }
+            }
+            (_, Some(until)) => ClusterPhase::InGrace { until },
+            (_, None) => ClusterPhase::GraceOver,
+        }
+    }
+
+    fn check_state(&self) -> Option<CheckState> {
+        if self.entry.is_under_traffic_control { None } else { Some(self.check?.state) }
+    }
+
+    fn has_check_turned(&self) -> bool {
+        self.check.is_some_and(|check| check.has_turned)
+    }
+}
+
+/// Returns the end of a period that is still running.
+fn pending(end: Option<Timestamp>, now: Option<Timestamp>) -> Option<Timestamp> {
+    if now? < end? { end } else { None }
+}
+
+/// If a probed condition has the same status as the expired one, the later transition time is used. An earlier time may
+/// belong to a previous outage, and would shorten the grace period.
+fn with_later_transition(probed: &Condition, written: Option<&Condition>) -> Condition {
+    let since = written.filter(|written| written.status == probed.status).and_then(|written| written.since);
+    Condition { since: since.max(probed.since), ..probed.clone() }
+}

@@ -1,0 +1,25 @@
+//! Decides whether a member cluster lives, and whose data about it counts.
+//!
+//! Sources, probes and sites only report what they see. [`Evidence`] collects that, and [`Evidence::judge`] is the one
+//! function that turns it into a readiness and a [`ClusterPhase`]. Start reading at `judge.rs`.
+
+mod check;
+mod conditions;
+mod judge;
+mod monitor;
+mod options;
+mod phase;
+mod probe;
+mod reasons;
+mod status_writes;
+
+pub use check::{CheckState, ClusterCheck};
+pub use conditions::{Conditions, Health};
+pub(crate) use judge::DEFAULT_MAX_STALE;
+pub use judge::{Evidence, Judgement, SiteOutage};
+pub use monitor::Monitor;
+pub use options::{CheckOutlook, HealthMode, HealthOptions, OVERDUE, SILENCE, Witness};
+pub use phase::ClusterPhase;
+pub use probe::{ProbeFailure, ProbeOutcome, Probed, Verdict, VerdictCondition};
+pub use reasons::{UnreadyReason, describe_reason, is_access_failure};
+pub use status_writes::StatusWrites;
