@@ -28,6 +28,7 @@ use mcdns_engine::Engine;
 use mcdns_model::{
     ClusterName, Observation, ResourceKind, Scope,
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    member::{DataOrigin, Offer, Recency, choose},
     report::{ListId, ListState, Lists, SiteReport, Substitution},
     site::{Link, SiteRole},
 };
@@ -346,30 +347,37 @@ impl Reports {
             ListState::Stale => known_before.get(&list).copied().unwrap_or_else(|| Some(changed_at())),
             ListState::Unread => None,
         };
-        let scope = result.report.scopes.get(&list.scope);
-        let reported_at = result.report.date(&list).zip(scope);
-        let reported_at = reported_at.map(|(date, scope)| if self.link.is_some() { date } else { scope.sequence });
-        // Argo CD and Flomesh clusters get their health from this server's own probes. Those continue while the list of
-        // these clusters is stale, so local data is preferred.
-        let is_probed = matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster);
-        let prefers_own = if is_repeated {
-            // If the report only restates the leader's own saved data, the leader keeps its local data, because watches
-            // may still update part of it.
-            let repeated_at = scope.and_then(|scope| scope.repeated.get(&list.kind));
-            let is_echo = known_at.is_some_and(|at| repeated_at == Some(&date_of_saved(at)));
-            self.leads && is_echo && !self.substituted.contains(&list)
-        } else {
-            is_probed && known_at.is_some()
-        };
-        if reported_at > known_at && !prefers_own {
+        let origin = choose(self.offers(&list, known_at, &result.report));
+        if origin == Some(DataOrigin::OwnReport) {
             result.lists.insert(list.clone());
-        }
-        let is_unknown = reported_at.or(known_at).is_none();
-        if is_unknown {
+        } else if origin.is_none() {
             result.unknown.insert(list.clone());
         }
-        self.states.insert(list.clone(), if is_unknown { ListState::Unread } else { ListState::Stale });
+        self.states.insert(list.clone(), if origin.is_some() { ListState::Stale } else { ListState::Unread });
         self.behind.insert(list, known_at);
+    }
+
+    /// Returns what this server and the report have of a list that is not current. `known_at` is the date of the local
+    /// data, if there is any.
+    fn offers(&self, list: &ListId, known_at: Option<u64>, report: &SiteReport) -> Vec<Offer<'static>> {
+        let mut offers = Vec::new();
+        let scope = report.scopes.get(&list.scope);
+        if let Some((date, scope)) = report.date(list).zip(scope) {
+            let date = if self.link.is_some() { date } else { scope.sequence };
+            offers.push(Offer::stale(DataOrigin::OwnReport, Recency::Sequence(date)));
+        }
+        let Some(known_at) = known_at else { return offers };
+        let is_updated = if self.is_repeated(list) {
+            // The report may only restate the leader's own saved data, of which watches may still update a part.
+            let is_echo = scope.and_then(|scope| scope.repeated.get(&list.kind)) == Some(&date_of_saved(known_at));
+            self.leads && is_echo && !self.substituted.contains(list)
+        } else {
+            // These clusters get their health from this server's probes, which continue while their list is stale.
+            matches!(list.kind, ResourceKind::ArgoCluster | ResourceKind::FlomeshCluster)
+        };
+        offers
+            .push(Offer::stale(DataOrigin::Local, if is_updated { Recency::Now } else { Recency::Sequence(known_at) }));
+        offers
     }
 }
 

@@ -34,6 +34,7 @@ use mcdns_model::{Object, ObjectKey};
 
 pub use directory::{batch::FileBatch, strays::unused_hosts_file};
 pub use inputs::{contexts::ContextSource, geoip::read_geoip};
+pub use kubernetes::host_status::objects_of_status;
 pub use kubernetes::{
     batch::KubernetesBatch,
     contexts::Contexts,

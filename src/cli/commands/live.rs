@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    net::{IpAddr, SocketAddr, ToSocketAddrs},
+    net::{SocketAddr, ToSocketAddrs},
     path::Path,
     sync::Arc,
     time::Duration,
@@ -16,8 +16,7 @@ use mcdns_daemon::{engine_options, has_default_host, karmada_client};
 use mcdns_dns::OwnerName;
 use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, Setup, SharedHolds, WrittenConditions};
 use mcdns_model::{
-    ClusterName, Endpoint, EndpointsFact, HostAddressesFact, LoadBalancerItem, ObjectKey, Observation, Resource,
-    ResourceKind,
+    HostAddressesFact, ObjectKey, Observation, Resource, ResourceKind,
     check::{Finding, FindingCode, Help, OneLine, Reason, Severity},
     collections::CollectBTree as _,
     command,
@@ -27,7 +26,7 @@ use mcdns_model::{
 };
 use mcdns_runtime::{load_sites, now};
 use mcdns_sites::Sites;
-use mcdns_sources::{HostList, HostListError, list_host, resolver::Resolver};
+use mcdns_sources::{HostList, HostListError, list_host, objects_of_status, resolver::Resolver};
 
 use super::{
     kube_clients,
@@ -211,14 +210,8 @@ fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federa
 
 /// Adds the held objects, with the targets that the statuses of held records would have.
 fn add_held_objects(engine: &mut Engine, holds: SharedHolds) {
-    let mut observations = Vec::new();
-    for Observation { key, object } in engine.adopt_shared_holds(holds.for_server(true), Some(now())).accepted {
-        let Some(Resource::ServiceStatus(entries)) = object.as_ref().map(|object| &object.resource) else { continue };
-        for (cluster, items) in entries {
-            let is_ingress = key.kind == ResourceKind::IngressStatus;
-            observations.extend(backends(is_ingress, cluster, &key.namespace, &key.name, items.clone()));
-        }
-    }
+    let held = engine.adopt_shared_holds(holds.for_server(true), Some(now())).accepted;
+    let observations: Vec<_> = held.iter().flat_map(objects_of_status).collect();
     engine.load(&observations, Some(now()));
 }
 
@@ -382,27 +375,6 @@ async fn read_with(
         list.add_reports(client, karmada.as_ref().unwrap_or(client), namespace, settings).await;
     }
     Ok(HostObjects { list, holds: SharedHolds::default(), holds_error: None, installed: None })
-}
-
-/// Builds the member objects that would give a record these load balancers.
-fn backends(
-    is_ingress: bool,
-    cluster: &ClusterName,
-    namespace: &str,
-    name: &Arc<str>,
-    items: Vec<LoadBalancerItem>,
-) -> Vec<Observation> {
-    let object = |kind, fact| Observation::new(ObjectKey::member(cluster, kind, namespace, name), fact);
-    if is_ingress {
-        return vec![object(ResourceKind::Ingress, Resource::LoadBalancer(items))];
-    }
-    // A target in a status has a ready backend; its address does not matter here.
-    let backend = Endpoint { address: Some(IpAddr::from([0, 0, 0, 0])), ready: true };
-    let endpoints = EndpointsFact { service: name.clone(), endpoints: Box::new([backend]) };
-    vec![
-        object(ResourceKind::Service, Resource::LoadBalancer(items)),
-        object(ResourceKind::Endpoints, Resource::Endpoints(endpoints)),
-    ]
 }
 
 #[cfg(test)]

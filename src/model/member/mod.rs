@@ -2,12 +2,14 @@
 //!
 //! Sources, probes and sites only report what they see. [`Evidence`] collects that, and [`Evidence::judge`] is the one
 //! function that turns it into a readiness and a [`ClusterPhase`]. Start reading at `judge.rs`.
+//! [`choose`] is the one function that ranks the data of this server and of reports.
 
 mod check;
 mod conditions;
 mod judge;
 mod monitor;
 mod options;
+mod origin;
 mod phase;
 mod probe;
 mod reasons;
@@ -19,6 +21,7 @@ pub(crate) use judge::DEFAULT_MAX_STALE;
 pub use judge::{Evidence, Judgement, SiteOutage};
 pub use monitor::Monitor;
 pub use options::{CheckOutlook, HealthMode, HealthOptions, OVERDUE, SILENCE, Witness};
+pub use origin::{DataOrigin, Offer, Recency, choose};
 pub use phase::ClusterPhase;
 pub use probe::{ProbeFailure, ProbeOutcome, Probed, Verdict, VerdictCondition};
 pub use reasons::{UnreadyReason, describe_reason, is_access_failure};

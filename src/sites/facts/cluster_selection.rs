@@ -2,16 +2,16 @@
 //!
 //! Several sites may read one cluster, under the same name or under different names, and different clusters may share a
 //! name. The UID of `kube-system` identifies a cluster, and one site's data about it is a *reading*. The reading with
-//! the best [`Rank`] wins. Servers that have the same reports select the same clusters.
+//! the best [`Offer`] wins. Servers that have the same reports select the same clusters.
 
-use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use mcdns_engine::{OwnReading, Remote, RemoteCluster};
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, Object, ObjectKey, Resource, Timestamp,
     check::{Finding, Reason, Severity},
     collections::{SortedMap, StableSort as _},
-    member::{Evidence, SiteOutage},
+    member::{DataOrigin, Evidence, Offer, Recency, SiteOutage, choose},
     report::ListState,
     site::{Contact, SiteName},
 };
@@ -27,48 +27,35 @@ struct Reading<'a> {
     fact: &'a ClusterFact,
     /// Set while the site does not report on the cluster.
     outage: Option<SiteOutage>,
-    is_agent: bool,
-    /// The site has data from the cluster itself, and not only the object that describes it, such as a KubeFedCluster.
-    is_observed: bool,
-    /// Some kind or namespace is missing.
-    is_partial: bool,
-    /// Whether the cluster's objects are current, stale or unread. The kind with the worst state decides.
-    state: ListState,
+    offer: Offer<'a>,
 }
 
-/// The quality of a [`Reading`]. Lower is better, and earlier fields take precedence.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    is_unobserved: bool,
-    is_partial: bool,
-    state: ListState,
-    /// If every site has lost contact with the cluster, the site that lost it last has the newest data.
-    last_ready: Reverse<LastReady>,
-    is_agent: bool,
-}
-
-/// When a site last saw a cluster as Ready.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum LastReady {
-    Unknown,
-    At(Timestamp),
-    Now,
-}
-
-impl Reading<'_> {
-    fn is_ready(&self) -> bool {
-        self.rank().last_ready.0 == LastReady::Now
-    }
-
-    fn rank(&self) -> Rank {
-        let evidence = Evidence { site_outage: self.outage, ..Evidence::of(self.fact) };
-        let last_ready = match evidence.conditions().ready {
-            Some(Condition { status: ConditionStatus::True, .. }) => LastReady::Now,
-            Some(Condition { since: Some(since), .. }) => LastReady::At(since),
-            _ => LastReady::Unknown,
+impl<'a> Reading<'a> {
+    /// `state` is the worst among the cluster's lists.
+    fn new(
+        site: &'a SiteName,
+        name: &'a ClusterName,
+        object: &'a Arc<Object>,
+        is_observed: bool,
+        state: ListState,
+        outage: Option<SiteOutage>,
+    ) -> Option<Self> {
+        let Resource::Cluster(fact) = &object.resource else { return None };
+        // If every site has lost contact with the cluster, the site that lost it last has the newest data.
+        let recency = match (Evidence { site_outage: outage, ..Evidence::of(fact) }).conditions().ready {
+            Some(Condition { status: ConditionStatus::True, .. }) => Recency::Now,
+            Some(Condition { since: Some(since), .. }) => Recency::ReadyUntil(since),
+            _ => Recency::Unknown,
         };
-        let Self { is_observed, is_partial, state, is_agent, .. } = *self;
-        Rank { is_unobserved: !is_observed, is_partial, state, last_ready: Reverse(last_ready), is_agent }
+        let offer = Offer {
+            origin: DataOrigin::Site(site),
+            is_unobserved: !is_observed,
+            is_partial: state == ListState::Unread,
+            state,
+            recency,
+            is_agent: false,
+        };
+        Some(Self { site, name, object, fact, outage, offer })
     }
 }
 
@@ -87,8 +74,9 @@ pub(super) fn select_clusters(
     let mut by_name: SortedMap<&ClusterName, Vec<Reading<'_>>> = SortedMap::new();
     let others =
         sites.iter().filter_map(|(site, entries)| Some(peer_readings(site, roster.peers().get(site)?, entries)));
-    let own_readings =
-        own.iter().filter_map(|(name, own)| new_reading(roster.name(), name, &own.object, own.is_observed, own.state));
+    let own_readings = own
+        .iter()
+        .filter_map(|(name, own)| Reading::new(roster.name(), name, &own.object, own.is_observed, own.state, None));
     for reading in others.flatten().chain(own_readings) {
         by_name.entry(reading.name).or_default().push(reading);
     }
@@ -97,41 +85,42 @@ pub(super) fn select_clusters(
     let mut groups: Vec<Vec<Reading<'_>>> = by_name.into_values().collect();
     for group in &mut groups {
         findings.extend(resolve_name_collision(group));
-        group.stable_sort_by_key(|reading| (reading.rank(), reading.site));
+        group.stable_sort_by_key(|reading| (reading.offer.rank(), reading.site));
     }
-    groups.stable_sort_by_key(|group| (group[0].rank(), group[0].site));
+    groups.stable_sort_by_key(|group| (group[0].offer.rank(), group[0].site));
     let mut identified: SortedMap<&Arc<str>, &Reading<'_>> = SortedMap::new();
     remote.displaced.extend(own.keys().cloned());
     for group in &groups {
         let best = &group[0];
         // Anyone who can read a cluster knows its UID, so a UID from an agent must not displace another cluster.
         let identifier =
-            group.iter().filter(|reading| reading.fact.identity.is_some()).min_by_key(|reading| reading.is_agent);
+            group.iter().filter(|reading| reading.fact.identity.is_some()).min_by_key(|reading| reading.offer.is_agent);
         if let Some((identifier, identity)) =
             identifier.and_then(|reading| Some((reading, reading.fact.identity.as_ref()?)))
         {
             let first = identified.entry(identity).or_insert(identifier);
             if first.site != identifier.site {
                 findings.push(different_names_finding(first, identifier));
-                if first.is_agent {
+                if first.offer.is_agent {
                     *first = identifier;
-                } else if !identifier.is_agent || group.iter().all(|reading| reading.is_agent) {
+                } else if !identifier.offer.is_agent || group.iter().all(|reading| reading.offer.is_agent) {
                     continue;
                 }
             }
         }
-        // Prefer an equally good local reading: it has no delay, and does not depend on another site.
-        let is_own = |reading: &Reading<'_>| {
-            reading.site == roster.name() && reading.rank() == best.rank() && reading.fact.labels == best.fact.labels
-        };
-        if group.iter().any(is_own) {
+        // Servers must agree on the labels, so the local reading wins a tie only if it has those of the best one.
+        let offers = group.iter().map(|reading| {
+            let is_local = reading.site == roster.name() && reading.fact.labels == best.fact.labels;
+            if is_local { Offer { origin: DataOrigin::Local, ..reading.offer } } else { reading.offer }
+        });
+        if choose(offers) == Some(DataOrigin::Local) {
             remote.displaced.remove(best.name);
         } else {
             let outage = best.outage.or_else(|| overdue_since(roster, group).map(SiteOutage::Overdue));
             let cluster = RemoteCluster { site: best.site.clone(), object: best.object.clone(), outage };
             remote.clusters.insert(best.name.clone(), cluster);
         }
-        for other in group.iter().filter(|reading| !reading.is_agent && group.len() > 1) {
+        for other in group.iter().filter(|reading| !reading.offer.is_agent && group.len() > 1) {
             if other.fact.cordoned {
                 remote.cordoned.insert(other.name.clone());
             }
@@ -147,18 +136,6 @@ pub(super) fn select_clusters(
     (remote, findings)
 }
 
-fn new_reading<'a>(
-    site: &'a SiteName,
-    name: &'a ClusterName,
-    object: &'a Arc<Object>,
-    is_observed: bool,
-    state: ListState,
-) -> Option<Reading<'a>> {
-    let Resource::Cluster(fact) = &object.resource else { return None };
-    let is_partial = state == ListState::Unread;
-    Some(Reading { site, name, object, fact, outage: None, is_agent: false, is_observed, is_partial, state })
-}
-
 /// Returns the readings in the report of another site.
 fn peer_readings<'a>(
     site: &'a SiteName,
@@ -171,14 +148,14 @@ fn peer_readings<'a>(
         let best_state =
             if is_reporting(peer) && peer.report.is_some() && !is_held { ListState::Current } else { ListState::Stale };
         let state = lists.flat_map(|scope| scope.lists.values().copied()).fold(best_state, ListState::max);
-        let mut reading = new_reading(site, name, object, entries.get(&key).is_some(), state)?;
-        reading.outage = match peer.contact {
+        let outage = match peer.contact {
             Contact::Silent(since) => Some(SiteOutage::Silent(since)),
             Contact::Leaderless(since) => Some(SiteOutage::Leaderless(since)),
             Contact::Heard => is_held.then_some(SiteOutage::NoLongerReported),
         };
-        reading.is_agent = entries.is_agent();
-        reading.is_partial |= reading.is_agent && peer.link.namespaces.is_some();
+        let mut reading = Reading::new(site, name, object, entries.get(&key).is_some(), state, outage)?;
+        reading.offer.is_agent = entries.is_agent();
+        reading.offer.is_partial |= reading.offer.is_agent && peer.link.namespaces.is_some();
         Some(reading)
     })
 }
@@ -186,8 +163,9 @@ fn peer_readings<'a>(
 /// If different clusters share a name, keeps only the readings of one: the best ranked, and then the oldest.
 fn resolve_name_collision(group: &mut Vec<Reading<'_>>) -> Vec<Finding> {
     let identified = group.iter().filter(|reading| reading.fact.identity.is_some());
-    let owner = identified
-        .min_by_key(|reading| (reading.rank(), reading.object.created.is_none(), reading.object.created, reading.site));
+    let owner = identified.min_by_key(|reading| {
+        (reading.offer.rank(), reading.object.created.is_none(), reading.object.created, reading.site)
+    });
     let Some(&Reading { site, name, fact, .. }) = owner else { return Vec::new() };
     let others =
         group.extract_if(.., |reading| reading.fact.identity.is_some() && reading.fact.identity != fact.identity);
@@ -208,10 +186,10 @@ fn different_names_finding(first: &Reading<'_>, other: &Reading<'_>) -> Finding 
 }
 
 /// Returns since when the heartbeat of every site that reports a cluster as Ready has been overdue. This must not affect
-/// the [`Rank`], because the selected reading decides which URL is checked.
+/// the [`Offer`], because the selected reading decides which URL is checked.
 fn overdue_since(roster: &Roster, group: &[Reading<'_>]) -> Option<Timestamp> {
     let mut since = None;
-    for reading in group.iter().filter(|reading| reading.is_ready()) {
+    for reading in group.iter().filter(|reading| reading.offer.recency == Recency::Now) {
         since = since.max(Some(roster.peers().get(reading.site)?.overdue_since?));
     }
     since

@@ -49,38 +49,54 @@ pub(super) fn member_objects(text: &str, record: &ObjectKey) -> Vec<Observation>
 pub(super) fn derive_objects(text: &str, record: &ObjectKey) -> Vec<StatusObject> {
     let Some((_, status, _)) = read(text, record) else { return Vec::new() };
     let Resource::ServiceStatus(entries) = &status.resource else { return Vec::new() };
-    let entries = entries.iter().cloned().map(|(cluster, items)| ReportedPool { cluster, items, ..Default::default() });
-    let pools = entries.chain(reported_pools(text)).filter(|pool| !pool.items.is_empty());
+    let pools = entries.iter().map(pool_of).chain(reported_pools(text)).filter(|pool| !pool.items.is_empty());
     let pools: SortedMap<ClusterName, ReportedPool> = pools.map(|pool| (pool.cluster.clone(), pool)).collect();
-    let mut objects = Vec::new();
-    for ReportedPool { cluster, items, ready_endpoints } in pools.into_values() {
-        let key = |kind, name: &str| ObjectKey::member(&cluster, kind, &record.namespace, name);
-        let endpoints = |service: Arc<str>, ready: u32| {
-            let endpoints = (0..ready.min(MAX_ENDPOINTS)).map(|_| Endpoint { address: None, ready: true }).collect();
-            (key(ResourceKind::Endpoints, &service), Resource::Endpoints(EndpointsFact { service, endpoints }))
-        };
-        let mut facts = Vec::new();
-        if record.kind == ResourceKind::IngressRecord {
-            facts.push((key(ResourceKind::Ingress, &record.name), Resource::LoadBalancer(items)));
-            let mut backends = BTreeMap::new();
-            // The total stands for the host names that have no count of their own.
-            let of_other_hosts = ready_endpoints.total.map(|ready| (String::new(), ready));
-            for (host, ready) in ready_endpoints.by_host.into_iter().chain(of_other_hosts) {
-                // Invents a backend Service for each host name. The slash prevents a collision with a real Service.
-                let service: Arc<str> = format!("{}/{host}", record.name).into();
-                facts.push(endpoints(service.clone(), ready));
-                backends.insert(host, vec![service]);
-            }
-            if !backends.is_empty() {
-                facts.push((key(ResourceKind::IngressBackends, &record.name), Resource::IngressBackends(backends)));
-            }
-        } else {
-            facts.push((key(ResourceKind::Service, &record.name), Resource::LoadBalancer(items)));
-            facts.push(endpoints(record.name.clone(), ready_endpoints.total.unwrap_or(1)));
+    pools.into_values().flat_map(|pool| objects_of_pool(pool, record)).collect()
+}
+
+/// Derives member objects from a record's parsed status. Any other object gives none.
+pub fn objects_of_status(status: &Observation) -> Vec<Observation> {
+    let Some(Resource::ServiceStatus(entries)) = status.object.as_ref().map(|object| &object.resource) else {
+        return Vec::new();
+    };
+    let objects = entries.iter().flat_map(|entry| objects_of_pool(pool_of(entry), &status.key));
+    objects.map(|(_, key, object)| Observation { key, object: Some(object) }).collect()
+}
+
+fn pool_of((cluster, items): &(ClusterName, Vec<LoadBalancerItem>)) -> ReportedPool {
+    ReportedPool { cluster: cluster.clone(), items: items.clone(), ..ReportedPool::default() }
+}
+
+/// Returns the objects that would give this pool to a record. `record` is the key of the record or of its status.
+fn objects_of_pool(
+    ReportedPool { cluster, items, ready_endpoints }: ReportedPool,
+    record: &ObjectKey,
+) -> Vec<StatusObject> {
+    let key = |kind, name: &str| ObjectKey::member(&cluster, kind, &record.namespace, name);
+    let endpoints = |service: Arc<str>, ready: u32| {
+        let endpoints = (0..ready.min(MAX_ENDPOINTS)).map(|_| Endpoint { address: None, ready: true }).collect();
+        (key(ResourceKind::Endpoints, &service), Resource::Endpoints(EndpointsFact { service, endpoints }))
+    };
+    let mut facts = Vec::new();
+    if matches!(record.kind, ResourceKind::IngressRecord | ResourceKind::IngressStatus) {
+        facts.push((key(ResourceKind::Ingress, &record.name), Resource::LoadBalancer(items)));
+        let mut backends = BTreeMap::new();
+        // The total stands for the host names that have no count of their own.
+        let of_other_hosts = ready_endpoints.total.map(|ready| (String::new(), ready));
+        for (host, ready) in ready_endpoints.by_host.into_iter().chain(of_other_hosts) {
+            // Invents a backend Service for each host name. The slash prevents a collision with a real Service.
+            let service: Arc<str> = format!("{}/{host}", record.name).into();
+            facts.push(endpoints(service.clone(), ready));
+            backends.insert(host, vec![service]);
         }
-        objects.extend(facts.into_iter().map(|(key, fact)| (cluster.clone(), key, Arc::new(Object::new(fact)))));
+        if !backends.is_empty() {
+            facts.push((key(ResourceKind::IngressBackends, &record.name), Resource::IngressBackends(backends)));
+        }
+    } else {
+        facts.push((key(ResourceKind::Service, &record.name), Resource::LoadBalancer(items)));
+        facts.push(endpoints(record.name.clone(), ready_endpoints.total.unwrap_or(1)));
     }
-    objects
+    facts.into_iter().map(|(key, fact)| (cluster.clone(), key, Arc::new(Object::new(fact)))).collect()
 }
 
 /// The status of a record, and the locations of clusters that it contains; `None` if the object is not a record.
