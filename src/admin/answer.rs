@@ -135,7 +135,7 @@ mod tests {
 
         fn observe(&mut self, observations: &[Observation]) {
             let now = mcdns_runtime::now();
-            let mut update = self.0.load(observations, Some(now));
+            let mut update = self.0.step(observations, Some(now));
             self.1.commit_update(&mut self.0, &mut update, false, now).unwrap();
         }
     }

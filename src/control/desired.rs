@@ -460,11 +460,11 @@ mod tests {
             let endpoint = endpoint_of(&engine.default_view(), &key("web0")).expect("a DNSEndpoint");
             endpoint.metadata.owner_references.len()
         };
-        engine.load(&observations(Some(&record)), None);
+        engine.step(&observations(Some(&record)), None);
         assert_eq!(owners(&engine), 1);
-        engine.load(&observations(None), None);
+        engine.step(&observations(None), None);
         assert_eq!(owners(&engine), 0);
-        engine.load(&observations(Some(&record)), None);
+        engine.step(&observations(Some(&record)), None);
         assert_eq!(owners(&engine), 1, "they are back");
     }
 
@@ -476,7 +476,7 @@ mod tests {
         assert_eq!((accepted(&new)["status"].as_str(), new.endpoints.len()), (Some("False"), 0));
         let mut engine = Engine::new(Setup::default());
         let record = Arc::new(Object::new(Resource::IngressRecord(IngressRecordFact::default())));
-        engine.load(&[Observation { key: key.object_key().expect("a record object"), object: Some(record) }], None);
+        engine.step(&[Observation { key: key.object_key().expect("a record object"), object: Some(record) }], None);
         let known = objects_of(&engine, None, &key, &["multiclusterdns.kubefed.io".to_owned()], Vec::new());
         let known = with_refusal(known, &key, "WrongObject", "spec.hosts: must be a list");
         assert_eq!((known.endpoints.len(), known.unsettled), (1, false));

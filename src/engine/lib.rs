@@ -7,7 +7,7 @@
 //!
 //! An *observation* says that one object was created, changed or deleted. `guard` holds back mass deletions, `facts`
 //! stores the objects, `traffic` decides which pools answer, and `layer` builds the names of each view. Each part owns
-//! its state, and [`Engine`] calls them in order. Start reading at `engine/step.rs`.
+//! its state, and [`Engine`] calls them in order. Start reading at `engine/input.rs` and `engine/step.rs`.
 //!
 //! The state is private, so that no other part can change it, or serve internal addresses in the public view. A module
 //! imports only those above it in this list, and declares a small trait for any result that it needs from a later one:
@@ -25,6 +25,8 @@
 //!
 //! Tests check that the order of observations never matters, that an incremental result equals the full one, and that
 //! one bad object never affects another.
+
+#![allow(clippy::disallowed_macros, reason = "the tests of this crate have debug assertions; see Cargo.toml")]
 
 mod adapters;
 mod condition;
@@ -46,7 +48,10 @@ mod update;
 mod wire;
 
 pub use condition::RecordCondition;
-pub use engine::{Engine, Memory, ReleasePreview, ReleasedName};
+pub use engine::{
+    DrainSchedules, Engine, Input, Memory, PeerDeletions, PeerInputs, ReleasePreview, ReleasedName, RemoteChanges,
+    Staged,
+};
 pub use facts::{CORDON_ANNOTATION, ClusterState, Facts, OwnReading};
 pub use guard::{DeletionGuard, GuardReader, HoldSummary, Holds, SharedHolds};
 pub use inspect::{

@@ -61,7 +61,7 @@ pub type DynamicRecords = BTreeMap<OwnerName, Vec<Rrset>>;
 pub struct TrafficOptions {
     /// Where probes may go, and whether loopback addresses are published.
     pub limits: ProbeLimits,
-    /// Whether drains wait for [`crate::Engine::confirm_checkpoint`].
+    /// Whether drains wait for [`crate::Input::ConfirmDrain`].
     pub awaits_publishers: bool,
 }
 

@@ -15,6 +15,8 @@
 //! and read the content when they are ready to write. Their writes are rate-limited, so rendering every intermediate
 //! state would be wasted work.
 
+#![allow(clippy::disallowed_macros, reason = "the tests of this crate have debug assertions; see Cargo.toml")]
+
 mod agent;
 pub mod catalog;
 mod clock;
@@ -35,7 +37,6 @@ mod readiness;
 mod reload;
 mod reports;
 mod server;
-mod site_rounds;
 mod source;
 mod startup;
 mod state;
@@ -67,10 +68,9 @@ pub use publishers::{Publishers, policy_limitations};
 pub use publishers::{lease_check::check_leases, site_view};
 pub use readiness::ServerReadiness;
 pub use server::{DnsServer, Sockets, StartError};
-pub use site_rounds::load_sites;
 pub use source::{Change, Source, SourceEvent, SourceStatus};
 pub use source::{InitialSync, SourceId, changed, receive};
-pub use state::{Input, Setup};
+pub use state::{HostSnapshot, Input, Setup};
 pub use state::{Role, State};
 pub use status::Status;
 

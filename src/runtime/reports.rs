@@ -68,6 +68,8 @@ pub(crate) struct Reports {
     was_complete: bool,
     discovery_hold: Option<DiscoveryHold>,
     is_discovery_released: bool,
+    /// A command shows what the site's servers know, so each list is as current as the report says.
+    is_for_command: bool,
     /// [`Reports::resolve`] may have a new result.
     pub(crate) is_dirty: bool,
 }
@@ -80,6 +82,10 @@ pub(crate) struct SavedLists {
 }
 
 impl Reports {
+    pub(crate) fn for_command() -> Self {
+        Self { is_for_command: true, ..Self::default() }
+    }
+
     pub(crate) fn recover(&mut self, SavedLists { sequence, behind }: SavedLists) {
         let list = |(scope, kind, at): (Scope, String, _)| {
             Some((ListId { scope, kind: ResourceKind::from_reported_name(&kind)? }, at))
@@ -319,6 +325,10 @@ impl Reports {
         // without a report, which knows nothing about any member.
         if self.was_complete && (!is_host_only || self.report.is_some()) {
             self.states.extend(std::mem::take(&mut result.unknown).into_iter().map(|list| (list, ListState::Stale)));
+        }
+        debug_assert!(result.lists.iter().all(|list| !result.unknown.contains(list)), "a reported list is known");
+        if self.is_for_command {
+            self.states = report.lists().collect_btree();
         }
         (self.substituted, self.has_unknown) = (result.lists.clone(), !result.unknown.is_empty());
         Some(Substitution { held, states: self.states.clone(), link: self.link.clone(), ..result })

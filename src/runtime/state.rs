@@ -11,6 +11,7 @@
 //! do.
 
 mod gaps;
+mod offline;
 mod publisher_holds;
 mod setup;
 mod sites;
@@ -22,7 +23,9 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{DrainCheckpoint, Engine, HoldSummary, Options, SharedHolds, Update};
+use mcdns_engine::{
+    DrainCheckpoint, Engine, HoldSummary, HolderRole, Input as EngineInput, Options, SharedHolds, Staged,
+};
 use mcdns_model::{
     ClusterName, RecordId, ResourceKind, Timestamp,
     check::{Finding, FindingCode},
@@ -38,8 +41,8 @@ use mcdns_zone::{
     clients::{ClientMap, ClientOptions, GeoTable},
 };
 
-pub use self::setup::Setup;
 use self::{gaps::AddressWait, publisher_holds::WrittenZones};
+pub use self::{offline::HostSnapshot, setup::Setup};
 use crate::{
     Change, Commit, OpenState, Overlay, SourceEvent, SourceId, SourceStatus,
     catalog::Catalog,
@@ -47,7 +50,6 @@ use crate::{
     gaps::{Action, Gap, Permissions},
     journal::{Journal, LISTS_NOTE},
     reports::{DiscoveryHold, Reports},
-    site_rounds,
     startup::Startup,
     status::SourceStatuses,
 };
@@ -105,6 +107,8 @@ pub struct State {
     pub(crate) sources: SourceStatuses,
     overlay: Option<Overlay>,
     role: Role,
+    /// The role that the engine was last given.
+    holder_role: Option<HolderRole>,
     /// See [`Input::Follows`]. A server that does not read the lease assumes that there is a leader.
     follows: bool,
     reports: Reports,
@@ -134,6 +138,8 @@ pub struct State {
     loses_pins: bool,
     /// True while the state directory is released to a new process, during a zero-downtime restart.
     paused: bool,
+    /// True for a command, which serves and saves nothing.
+    is_offline: bool,
     review_at: Option<Timestamp>,
     /// The next review must recompute the engine's findings. A busy publisher causes many reviews that can skip this.
     has_stale_findings: bool,
@@ -172,23 +178,21 @@ impl State {
                 if !self.engine.facts().cluster_states().any(|(known, _)| *known == cluster) {
                     return commit;
                 }
-                self.compute(now, &mut commit, |engine| engine.request_cordon(&cluster, cordoned, Some(now)));
+                self.compute(EngineInput::Cordon(cluster, cordoned), now, &mut commit);
             }
-            Input::Drain(name, drain) => {
-                self.compute(now, &mut commit, |engine| engine.set_local_drain(&name, drain, Some(now)));
-            }
+            Input::Drain(name, drain) => self.compute(EngineInput::Drain(name, drain), now, &mut commit),
             Input::ConfirmDrain(checkpoint, confirmation) => {
-                self.compute(now, &mut commit, |engine| engine.confirm_checkpoint(&checkpoint, confirmation, now));
+                self.compute(EngineInput::ConfirmDrain(checkpoint, confirmation), now, &mut commit)
             }
             Input::Release(checksum) if self.reports.release_discovery(&checksum) => {
                 self.substitute();
-                self.compute(now, &mut commit, |engine| engine.load(&[], Some(now)));
+                self.compute(EngineInput::Tick, now, &mut commit);
             }
             Input::Release(checksum) => {
                 if !self.engine.guard().holds().iter().any(|hold| hold.checksum == checksum) {
                     return commit;
                 }
-                self.compute(now, &mut commit, |engine| engine.release(&checksum, Some(now)).unwrap_or_default());
+                self.compute(EngineInput::Release(&checksum), now, &mut commit);
             }
             Input::SharedHolds(shared) => {
                 self.publisher_holds.clone_from(&shared.publishers);
@@ -205,7 +209,7 @@ impl State {
                 commit.statuses = records;
                 self.review_at.get_or_insert(Timestamp(now.0 + REVIEW_DELAY));
             }
-            Input::ClockStep(millis) => self.compute(now, &mut commit, |engine| engine.step_clock(millis, now)),
+            Input::ClockStep(millis) => self.compute(EngineInput::ClockStep(millis), now, &mut commit),
             Input::Tick => {}
         }
         if !self.paused {
@@ -373,15 +377,11 @@ impl State {
                 // The first objects from the host cluster make this replica ready. Apply the other replicas' holds in
                 // the same batch, or the held names would briefly be missing.
                 if let Some(shared) = self.shared_holds.take_if(|_| report.is_some() && !observations.is_empty()) {
-                    self.engine.adopt_holds_with_next_batch(shared);
+                    self.engine.stage(Staged::Holds(shared));
                 }
                 self.reports.record_observed(&observations);
-                self.substitute();
-                site_rounds::prepare_step(&mut self.sites, &mut self.engine, &mut observations, now);
-                self.compute(now, commit, |engine| match &report {
-                    Some(report) => engine.apply(&observations, report, Some(now)),
-                    None => engine.load(&observations, Some(now)),
-                });
+                self.stage_reports(&mut observations, now);
+                self.compute(EngineInput::Objects(&observations, report.as_ref()), now, commit);
                 // Even an observation that changes no name may cause a finding, so schedule a review. Node updates are
                 // exempt: they matter only if they change a hold, a cluster or a record, and `compute` handles those.
                 let of_nodes = [ResourceKind::Node, ResourceKind::NodeNetworks, ResourceKind::NodeAddresses];
@@ -396,13 +396,11 @@ impl State {
                 self.journal.record_report(&version);
                 self.set_own_report(version.report, false, now, commit);
             }
-            Change::Probes(results, flags) => {
-                self.compute(now, commit, |engine| engine.apply_flagged_probes(results, &flags, Some(now)));
-            }
+            Change::Probes(results, flags) => self.compute(EngineInput::Probes(results, flags), now, commit),
             Change::Options(options) => {
                 self.deferred_options = self.deferred_options.is_some().then(|| (*options).clone());
                 let options = withhold_zones(*options, self.deferred_options.is_some());
-                self.compute(now, commit, |engine| engine.replace_options(options, Some(now)));
+                self.compute(EngineInput::Options(options), now, commit);
             }
             Change::ClientOptions(options) => {
                 self.clients.options = *options;
@@ -428,7 +426,7 @@ impl State {
             Change::Holds(holds) => drop(self.source_holds.insert(source, holds)),
             Change::ExternalZones(zones) => self.catalog.set_external_zones(&mut self.engine, zones),
             Change::DynamicRecords(apex, records) => {
-                self.compute(now, commit, |engine| engine.replace_dynamic_records(&apex, &records));
+                self.compute(EngineInput::DynamicRecords(apex, records), now, commit);
                 self.schedule_review(now);
             }
             Change::Signer(apex, signer) => {
@@ -443,16 +441,16 @@ impl State {
     fn substitute(&mut self) -> bool {
         let substitution = self.reports.is_dirty.then(|| self.reports.resolve(&self.engine)).flatten();
         let Some(substitution) = substitution else { return false };
-        self.engine.substitute(substitution);
+        self.engine.stage(Staged::Substitution(substitution));
         self.sites.invalidate();
         self.journal.record_note(LISTS_NOTE, serde_json::json!(self.reports.to_save()));
         true
     }
 
     /// Runs the engine, then serves and records the result.
-    fn compute(&mut self, now: Timestamp, commit: &mut Commit, change: impl FnOnce(&mut Engine) -> Update) {
+    fn compute(&mut self, input: EngineInput<'_>, now: Timestamp, commit: &mut Commit) {
         let (lag, holds) = (self.catalog.lags(&self.engine), self.engine.guard().holds_revision());
-        let mut update = change(&mut self.engine);
+        let mut update = self.engine.step(input, Some(now));
         self.has_stale_findings = true;
         for error in &update.refused {
             tracing::error!(%error, "internal error: a name keeps its previous answer; please report it");
@@ -464,6 +462,9 @@ impl State {
         self.reports.forget_removed(&update.accepted);
         if let Some(overlay) = &mut self.overlay {
             overlay.forget_removed(&update.accepted);
+        }
+        if self.is_offline {
+            return;
         }
         report(self.catalog.commit_update(&mut self.engine, &mut update, lag, now), commit);
         self.journal.record(&self.engine, &update, now);
@@ -477,6 +478,13 @@ impl State {
         commit.updates.push(update);
     }
 
+    /// Stages data, and runs the engine if it says that this needs a step.
+    fn stage_and_compute(&mut self, staged: Staged, now: Timestamp, commit: &mut Commit) {
+        if self.engine.stage(staged) {
+            self.compute(EngineInput::Tick, now, commit);
+        }
+    }
+
     /// Runs the work that is due because time has passed or the sources have progressed.
     fn advance(&mut self, now: Timestamp, commit: &mut Commit) {
         let sync = self.sources.sync().unwrap_or_default();
@@ -486,17 +494,17 @@ impl State {
             self.reports.mark_synced();
         }
         if let Some(shared) = self.shared_holds.take_if(|_| sync.zones || sync.names) {
-            self.compute(now, commit, |engine| engine.adopt_shared_holds(shared, Some(now)));
+            self.stage_and_compute(Staged::Holds(shared), now, commit);
         }
         if sync.names && self.is_incomplete() && !self.engine.guard().awaits_restore() {
             self.change_gaps(|this| this.catalog.set_complete(&mut this.engine));
         }
         if let Some(options) = self.deferred_options.take_if(|_| sync.zones).filter(|options| !options.zones.is_empty())
         {
-            self.compute(now, commit, |engine| engine.replace_options(options, Some(now)));
+            self.compute(EngineInput::Options(options), now, commit);
         }
         if self.engine_deadline(now).is_some_and(|at| at <= now) {
-            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
+            self.compute(EngineInput::Tick, now, commit);
         }
         self.settle_sites(now, commit);
         self.advance_startup(now);
@@ -543,7 +551,8 @@ impl State {
         self.clients.is_changed = true;
         self.clients.built_at = None;
         self.schedule_review(now);
-        self.engine.set_lacks_countries(!self.clients.geoip.as_ref().is_some_and(|table| table.has_countries()));
+        let has_countries = self.clients.geoip.as_ref().is_some_and(|table| table.has_countries());
+        self.engine.stage(Staged::LacksCountries(!has_countries));
     }
 
     fn schedule_review(&mut self, now: Timestamp) {

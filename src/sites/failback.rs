@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_engine::{Engine, SiteContacts};
+use mcdns_engine::{Engine, PeerInputs, SiteContacts};
 use mcdns_model::{
     RecordId,
     collections::SortedMap,
@@ -17,7 +17,7 @@ use mcdns_model::{
     traffic::failback::FailbackReport,
 };
 
-use crate::{EngineChanges, Roster};
+use crate::Roster;
 
 /// This site's failback statements, and the statements from reports that the engine has not received yet.
 #[derive(Debug, Default)]
@@ -49,7 +49,7 @@ impl SharedFailbacks {
     }
 
     /// Adds the received statements and the set of sites with current reports to `changes`.
-    pub(crate) fn resolve(&mut self, roster: &Roster, changes: &mut EngineChanges) {
+    pub(crate) fn resolve(&mut self, roster: &Roster, changes: &mut PeerInputs) {
         changes.failbacks = take(&mut self.received);
         let mut contacts =
             SiteContacts { own: roster.name().clone(), is_running: roster.is_running, ..SiteContacts::default() };

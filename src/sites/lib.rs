@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!                                     ┌─ facts: clusters and exports ──────┐
-//!   transport ─► SiteEvent ─► Roster ─┼─ config: Domains, policies, ... ───┼─► EngineChanges
+//!   transport ─► SiteEvent ─► Roster ─┼─ config: Domains, policies, ... ───┼─► PeerInputs
 //!                                     ├─ operations: cordons and drains ───┼─► statements in this site's report
 //!                                     ├─ failback: delays and pins ────────┤
 //!                                     └─ records: dynamic records ─────────┘
@@ -23,8 +23,9 @@
 //! | export | The addresses and endpoint counts of one workload in one cluster |
 //! | hold | A mass deletion that does not take effect until it is released or the objects begin to return |
 
+#![allow(clippy::disallowed_macros, reason = "the tests of this crate have debug assertions; see Cargo.toml")]
+
 mod agent_limits;
-mod changes;
 pub mod config;
 mod digests;
 mod explain;
@@ -41,7 +42,6 @@ mod statements;
 pub mod tiers;
 pub mod transport;
 
-pub use changes::{DrainSchedules, EngineChanges, PeerDeletions, RemoteChanges};
 pub use digests::Digests;
 pub use failback::SharedFailbacks;
 pub use link_memory::LinkMemory;

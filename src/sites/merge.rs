@@ -9,7 +9,7 @@
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_engine::{Engine, Update};
+use mcdns_engine::{Engine, PeerInputs, Update};
 use mcdns_model::{
     Observation, Resource, ResourceKind, Timestamp,
     check::Finding,
@@ -24,7 +24,7 @@ use mcdns_model::{
 };
 
 use crate::{
-    Digests, EngineChanges, Roster, SavedRoster, SharedFailbacks,
+    Digests, Roster, SavedRoster, SharedFailbacks,
     config::{ReportedStatus, SharedConfig, TrafficEdits},
     facts::{self, Facts},
     failback::only_failbacks,
@@ -131,16 +131,6 @@ impl Sites {
         this
     }
 
-    /// Builds the state from one snapshot of the host. CLI commands use this, because they do not watch the host.
-    pub fn from_events(options: SiteOptions, own_report: Option<Arc<SiteReport>>, events: Vec<SiteEvent>) -> Self {
-        let mut this = Self::new(options);
-        this.roster.own_report = own_report;
-        for event in events {
-            this.handle(event);
-        }
-        this
-    }
-
     /// Restores the links and reports that were saved in the state directory.
     pub fn recover(
         &mut self,
@@ -232,22 +222,22 @@ impl Sites {
         std::mem::replace(&mut self.is_starting, is_starting) != is_starting && self.roster.is_linked()
     }
 
-    /// Merges new `local` observations with the reports of all sites, and returns the input for the engine's next step.
-    pub fn resolve(&mut self, engine: &Engine, mut local: Vec<Observation>, now: Timestamp) -> EngineChanges {
+    /// Merges new local `observations` with the reports of all sites, so that each configuration object is the copy that
+    /// applies. Returns the other inputs for the engine's next step.
+    pub fn resolve(&mut self, engine: &Engine, observations: &mut Vec<Observation>, now: Timestamp) -> PeerInputs {
         let roster = &self.roster;
         let is_dirty = take(&mut self.is_dirty);
-        self.operations.observe_drains(&engine.facts().options().system_namespace, &local);
-        self.edits.filter(roster, engine, &mut local);
-        self.config.observe(roster, engine, &mut local, now);
-        let mut changes = EngineChanges { observations: local, ..EngineChanges::default() };
+        self.operations.observe_drains(&engine.facts().options().system_namespace, observations);
+        self.edits.filter(roster, engine, observations);
+        self.config.observe(roster, engine, observations, now);
+        let mut changes = PeerInputs::default();
         if is_dirty || self.config.is_due() {
-            self.config.resolve(roster, engine, now, &mut changes);
+            observations.extend(self.config.resolve(roster, engine, now, &mut changes));
         }
         changes.policy_statuses = self.status.take_policy_statuses();
         if is_dirty || self.failbacks.is_due() {
             self.failbacks.resolve(roster, &mut changes);
         }
-        changes.forces_step = !changes.policy_statuses.is_empty() || !changes.failbacks.is_empty();
 
         // The first call after an unlink still runs, to remove what the other sites contributed.
         let was_linked = std::mem::replace(&mut self.was_linked, roster.is_linked());
@@ -257,13 +247,12 @@ impl Sites {
         let facts_are_due = is_dirty || self.facts.is_due(now);
         if facts_are_due {
             self.facts.resolve(roster, engine, now, &mut changes);
-            changes.forces_step = true;
         }
         if facts_are_due
             || self.operations.has_annotation_changes()
-            || changes.observations.iter().any(|observation| observation.key.kind == ResourceKind::Cluster)
+            || observations.iter().any(|observation| observation.key.kind == ResourceKind::Cluster)
         {
-            self.operations.observe_clusters(roster, &self.facts, engine, &changes.observations, now);
+            self.operations.observe_clusters(roster, &self.facts, engine, observations, now);
         }
         self.operations.resolve(roster, &self.config, engine, &mut changes);
         changes
@@ -271,8 +260,8 @@ impl Sites {
 
     /// Returns the other sites' clusters and entries after [`Sites::recover`]. Configuration needs no merge at that
     /// point, because the state directory has the copies that applied.
-    pub fn resolve_recovered(&mut self, engine: &Engine, now: Timestamp) -> EngineChanges {
-        let mut changes = EngineChanges::default();
+    pub fn resolve_recovered(&mut self, engine: &Engine, now: Timestamp) -> PeerInputs {
+        let mut changes = PeerInputs::default();
         self.facts.resolve(&self.roster, engine, now, &mut changes);
         self.failbacks.resolve(&self.roster, &mut changes);
         changes

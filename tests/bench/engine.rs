@@ -18,7 +18,7 @@ impl Computation {
 
     /// Applies observations, and returns true if any answer changed. Afterwards, the snapshot is ready to be served.
     pub(crate) fn observe(&mut self, observations: &[Observation]) -> anyhow::Result<bool> {
-        let update = self.0.load(observations, None);
+        let update = self.0.step(observations, None);
         if let Some(error) = update.refused.into_iter().next() {
             return Err(error).context("the snapshot refuses what was computed");
         }

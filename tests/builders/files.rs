@@ -111,7 +111,7 @@ impl Files {
         for object in observations.iter_mut().flat_map(|one| &mut one.object) {
             std::sync::Arc::make_mut(object).origin = None;
         }
-        self.engine.load(&observations, Some(self.now));
+        self.engine.step(&observations, Some(self.now));
     }
 
     fn replace_engine(&mut self, views: &[View]) {
@@ -141,7 +141,7 @@ impl Files {
         // The round trip checks that the stored form has every field that discovery needs.
         let stored = serde_json::to_string(&batch.observations).expect("JSON");
         let observations: Vec<mcdns_model::Observation> = serde_json::from_str(&stored).expect("the stored form");
-        self.engine.load(&observations, Some(self.now));
+        self.engine.step(&observations, Some(self.now));
     }
 
     /// The IPv4 addresses at a name in the content of its zone.

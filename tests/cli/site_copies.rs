@@ -103,7 +103,7 @@ fn a_dnsendpoint_with_the_name_for_a_remote_record_is_served_unless_it_has_the_l
                 let row = RESOURCES.iter().find(|row| object["kind"] == row.kind_name()).expect("a known kind");
                 let observations = read_listed(&object.to_string(), row).expect("an object").0;
                 assert!(observations.iter().all(|one| one.key.is_shared(&system)));
-                engine.load(&observations, None);
+                engine.step(&observations, None);
             }
             let verdict = engine.inspect().explain(&"a.example.com".parse().expect("a name")).verdict;
             assert_eq!(verdict.contains(name), is_served, "{verdict}");

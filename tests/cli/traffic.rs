@@ -4,8 +4,8 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use mcdns_engine::{Engine, Setup};
-use mcdns_model::traffic::{AddressVerdict, ProbeResult, Vote};
+use mcdns_engine::{Engine, Input, Setup};
+use mcdns_model::traffic::{AddressVerdict, ProbeFlags, ProbeResult, Vote};
 use mcdns_sources::directory::{self, Directory};
 use serde_json::{Value, json};
 
@@ -274,12 +274,14 @@ fn explain_shows_votes_and_how_a_server_differs_from_the_leader() {
         .filter_map(|one| one.object.as_mut())
         .for_each(|one| Arc::make_mut(one).origin = None);
     let mut engine = Engine::new(Setup::default());
-    engine.load(&batch.observations, None);
+    engine.step(&batch.observations, None);
     let probe = engine.traffic().probe_results().next().unwrap().0.clone();
     let votes = vec![Vote { vantage_point: "tokyo".into(), healthy: false }];
-    engine.apply_probes(
-        vec![(probe, ProbeResult { verdict: AddressVerdict::Failing, reason: "timeout".into(), votes })],
-        &[].into(),
+    engine.step(
+        Input::Probes(
+            vec![(probe, ProbeResult { verdict: AddressVerdict::Failing, reason: "timeout".into(), votes })],
+            ProbeFlags::default(),
+        ),
         None,
     );
 

@@ -47,7 +47,7 @@ struct Process {
 impl Process {
     fn start(store: &Store) -> Self {
         let mut engine = Engine::new(Setup::default());
-        engine.load(&federation(), None);
+        engine.step(&federation(), None);
         let manager: ManagerId = "prod".parse().expect("a manager");
         let (leads, leadership) = watch::channel(true);
         let publisher = Arc::new(Memory::new("memory", manager.clone(), store.clone()));
@@ -75,7 +75,7 @@ impl Process {
     }
 
     fn observe(&self, observation: Observation) {
-        self.engine.lock().expect("an unpoisoned lock").load(&[observation], None);
+        self.engine.lock().expect("an unpoisoned lock").step(&[observation], None);
     }
 }
 

@@ -9,7 +9,7 @@ use std::{
 use battery::TestSite;
 use builders::{SYSTEM, domain, member};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, Setup};
+use mcdns_engine::{EmptyLevels, Engine, Setup, Staged};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, HostAddressesFact, ObjectKey, Observation, Resource, ResourceKind,
     Scope as ObjectScope, Timestamp,
@@ -72,7 +72,11 @@ impl Clusters {
     fn with_unread(cluster: &str) -> Self {
         let mut clusters = Self::new();
         let unknown = [ListId { scope: ObjectScope::Member(cluster.into()), kind: ResourceKind::Service }].into();
-        clusters.engine.lock().expect("an engine").substitute(Substitution { unknown, ..Substitution::default() });
+        clusters
+            .engine
+            .lock()
+            .expect("an engine")
+            .stage(Staged::Substitution(Substitution { unknown, ..Substitution::default() }));
         clusters.observe(&[]);
         clusters
     }
@@ -88,7 +92,7 @@ impl Clusters {
 
     fn observe(&mut self, observations: &[Observation]) {
         let mut engine = self.engine.lock().expect("an engine");
-        let update = engine.load(observations, Some(Timestamp(0)));
+        let update = engine.step(observations, Some(Timestamp(0)));
         let changed = engine.default_view().names_changed_by(&update);
         self.changed.extend(changed.into_values().flat_map(|zone| zone.names.into_keys()));
     }

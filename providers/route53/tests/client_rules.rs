@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use mcdns_engine::Input;
 use mcdns_model::{
     Timestamp,
     check::Severity,
@@ -163,7 +164,7 @@ async fn a_client_that_must_stay_never_gets_another_pool() {
                 1 if cluster != "c" => federation.set_ready(cluster, *random.choose(&[0, 0, 1])),
                 _ => {
                     let drain = Drain { over: Duration::ZERO, ttl: 180, ..Drain::new(cluster.into()) };
-                    federation.engine().set_local_drain(&"drain".into(), Some(drain), Some(Timestamp(0)));
+                    federation.engine().step(Input::Drain("drain".into(), Some(drain)), Some(Timestamp(0)));
                 }
             }
             let assert_stays = || {
@@ -188,7 +189,7 @@ async fn a_failing_pool_reaches_other_clients_only_after_a_strict_rule_has_creat
     let federation = Federation::service(THREE);
     let (fixture, mut writer) = with_rules(&federation, "check", "stay DE > a b", &managed()).await;
     let uses_of_b = || fixture.lines().iter().filter(|line| line.contains("52.0.0.2")).count();
-    let set_drain = |drain| federation.engine().set_local_drain(&"drain".into(), drain, Some(Timestamp(0)));
+    let set_drain = |drain| federation.engine().step(Input::Drain("drain".into(), drain), Some(Timestamp(0)));
     federation.fail(&["52.0.0.1", "52.0.0.2"]);
     set_drain(Some(Drain { over: Duration::ZERO, ttl: 180, ..Drain::new("b".into()) }));
     writer.settle(&federation).await;

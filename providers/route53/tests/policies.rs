@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc, time::Duration};
 
-use mcdns_engine::EmptyLevels;
+use mcdns_engine::{EmptyLevels, Input};
 use mcdns_model::{
     Timestamp,
     traffic::{Affinity, CheckPolicy, Drain, DrainPhase, Policy, Protocol, Weights},
@@ -337,7 +337,7 @@ async fn helper_names_are_repaired_and_never_left_behind() {
 fn drain(federation: &Federation, cluster: &str) -> mcdns_engine::Update {
     let drain = Drain { over: Duration::ZERO, ttl: 3600, ..Drain::new(cluster.into()) };
     let mut engine = federation.engine();
-    let update = engine.set_local_drain(&"move".into(), Some(drain), Some(Timestamp(0)));
+    let update = engine.step(Input::Drain("move".into(), Some(drain)), Some(Timestamp(0)));
     let status = engine.inspect().report_drain("move", Some(Timestamp(0))).and_then(|report| report.status);
     assert_eq!(status.map(|status| status.phase), Some(DrainPhase::Waiting));
     update
@@ -372,11 +372,11 @@ async fn the_guard_holds_no_failover_and_no_drain_but_other_losses() {
     assert_eq!((fixture.global(""), fixture.lines().len()), ("4 5 100%".to_owned(), 10));
 
     federation.fail(&[]);
-    federation.engine().set_local_drain(&"move".into(), None, Some(Timestamp(0)));
+    federation.engine().step(Input::Drain("move".into(), None), Some(Timestamp(0)));
     writer.settle(&federation).await;
     federation.set_clusters("a r1; b r2; c r3");
     // The engine keeps the addresses of a cleared load balancer status for a grace period. Advance past it.
-    federation.engine().load(&[], Some(Timestamp(60_000)));
+    federation.engine().step(Input::Tick, Some(Timestamp(60_000)));
     writer.step(&federation.source(), Scope::Zone).await;
     assert_eq!(writer.zone.last_plan().held_names().count(), 12);
 }

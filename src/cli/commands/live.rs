@@ -4,7 +4,6 @@ use std::{
     collections::BTreeMap,
     net::{SocketAddr, ToSocketAddrs},
     path::Path,
-    sync::Arc,
     time::Duration,
 };
 
@@ -14,7 +13,9 @@ use mcdns_control::{holds, join::Failure};
 use mcdns_crds::KubeFedCluster;
 use mcdns_daemon::{engine_options, has_default_host, karmada_client};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, Explanation, Facts, Options, ServedView, Setup, SharedHolds, WrittenConditions};
+use mcdns_engine::{
+    Engine, Explanation, Facts, Input, Options, ServedView, Setup, SharedHolds, Staged, WrittenConditions,
+};
 use mcdns_model::{
     HostAddressesFact, ObjectKey, Observation, Resource, ResourceKind,
     check::{Finding, FindingCode, Help, OneLine, Reason, Severity},
@@ -24,7 +25,7 @@ use mcdns_model::{
     help,
     traffic::Drain,
 };
-use mcdns_runtime::{load_sites, now};
+use mcdns_runtime::{HostSnapshot, State, now};
 use mcdns_sites::Sites;
 use mcdns_sources::{HostList, HostListError, list_host, objects_of_status, resolver::Resolver};
 
@@ -102,23 +103,14 @@ impl HostObjects {
 
     fn engine_with(&self, options: Options, settings: &Settings) -> (Engine, Sites) {
         // This command reads no members, so it takes discovered names from the report.
-        let mut engine =
-            Engine::new(Setup { discovery: DiscoveryOptions::default(), ..settings.engine_setup(options) });
-        // `load_sites` adds the policies, because it may refuse some.
-        let mut observations = self.list.observations.clone();
-        observations.retain(|one| one.key.kind != ResourceKind::TrafficPolicy);
-        engine.load(&observations, Some(now()));
-        if let Some(report) = &self.list.report {
-            engine.substitute_all(Arc::clone(report));
-            // Mark these members as read too, because the record statuses replace their objects.
-            let members =
-                report.clusters().map(|(name, _)| Observation::new(ObjectKey::observed_member(name), Resource::Member));
-            engine.load(&members.collect::<Vec<_>>(), Some(now()));
-        }
-        let mut sites =
-            Sites::from_events(settings.site_options(), self.list.report.clone(), self.list.site_events.clone());
-        load_sites(&mut sites, &mut engine, self.list.observations.clone(), now());
-        (engine, sites)
+        let setup = Setup { discovery: DiscoveryOptions::default(), ..settings.engine_setup(options) };
+        let HostList { observations, report, site_events, .. } = &self.list;
+        let host = HostSnapshot {
+            observations: observations.clone(),
+            report: report.clone(),
+            site_events: site_events.clone(),
+        };
+        State::offline(setup, settings.site_options(), host, now())
     }
 
     /// Like [`Self::engine_with`], but fails if the other sites could not be read, because the caller acts on their
@@ -176,7 +168,7 @@ pub(super) fn assume_cluster(engine: &mut Engine, name: &str, settings: &Setting
             OneLine(name)
         ));
         let key = ObjectKey::host(ResourceKind::Cluster, &engine.facts().options().system_namespace, name);
-        engine.load(&[Observation::new(key, Resource::Cluster(Box::default()))], Some(now()));
+        engine.step(&[Observation::new(key, Resource::Cluster(Box::default()))], Some(now()));
     }
 }
 
@@ -197,7 +189,7 @@ fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federa
     diagnostics.extend(more.into_iter().filter_map(|finding| engine.inspect().with_known_target(finding)));
     add_held_objects(&mut engine, read.holds);
     let resolved = load::resolve_once(&engine)?;
-    engine.load(&resolved, Some(now()));
+    engine.step(&resolved, Some(now()));
     if lacks_report(engine.facts(), settings) {
         let note = Finding::new(Reason::MemberUnread, UNREAD_MEMBERS).help(ask_replica());
         diagnostics.push(note.with_severity(Severity::Info));
@@ -210,9 +202,10 @@ fn compute(read: HostObjects, host: &Host, settings: &Settings) -> Result<Federa
 
 /// Adds the held objects, with the targets that the statuses of held records would have.
 fn add_held_objects(engine: &mut Engine, holds: SharedHolds) {
-    let held = engine.adopt_shared_holds(holds.for_server(true), Some(now())).accepted;
+    engine.stage(Staged::Holds(holds.for_server(true)));
+    let held = engine.step(Input::Tick, Some(now())).accepted;
     let observations: Vec<_> = held.iter().flat_map(objects_of_status).collect();
-    engine.load(&observations, Some(now()));
+    engine.step(&observations, Some(now()));
 }
 
 /// What a cordon does that its user may not expect.
@@ -236,11 +229,11 @@ pub(super) fn cordon_effects(host: &Host, cluster: &str, settings: &Settings, ou
     let (mut engine, ..) = read.engine(host, settings);
     add_held_objects(&mut engine, read.holds);
     let resolved = addresses_for_cordon(&engine, output)?;
-    engine.load(&resolved, Some(now()));
+    engine.step(&resolved, Some(now()));
     if lacks_report(engine.facts(), settings) {
         output.say("warning: discovered names are not checked, because this command does not read members");
     }
-    let update = engine.request_cordon(&cluster.into(), true, Some(now()));
+    let update = engine.step(Input::Cordon(cluster.into(), true), Some(now()));
     let (emptied_names, emptied_views) = mcdns_admin::cordon::emptied(&engine, &update);
     Ok(CordonEffects { emptied_names, emptied_views, twins: mcdns_admin::cordon::uncordoned_twins(&engine, cluster) })
 }

@@ -61,13 +61,13 @@ pub(super) fn load(path: &Path, settings: &Settings, output: Output) -> Result<F
             .with_context(|| format!("the hosts file {} cannot be read", hosts.display()))?;
         observations.extend(batch.observations);
         findings.extend(batch.findings);
-        engine.load(&observations, None);
+        engine.step(&observations, None);
     } else {
         findings.extend(unused_hosts_file(path));
-        engine.load(&observations, None);
+        engine.step(&observations, None);
         progress.set_message("resolving host names");
         let resolved = resolve_once(&engine)?;
-        engine.load(&resolved, None);
+        engine.step(&resolved, None);
     }
     progress.finish_and_clear();
     report_unread_updates(settings, output);

@@ -133,8 +133,8 @@ mod tests {
         };
         let records: Vec<_> = (0..count).map(record).collect();
         let mut engine = Engine::new(Setup::default());
-        engine.load(&records, None);
-        engine.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
+        engine.step(&records, None);
+        engine.step(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
         engine.inspect().shared_holds()
     }
 

@@ -15,7 +15,7 @@ use mcdns_control::{
     traffic::{self, TrafficObject, TrafficStatus},
     writer,
 };
-use mcdns_engine::{Engine, Options, Setup};
+use mcdns_engine::{Engine, Input, Options, Setup};
 use mcdns_model::{
     ClusterFact, DomainFact, LoadBalancerItem, NamespacedName, Object, ObjectKey, Observation, PlacementFact, RecordId,
     RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
@@ -144,7 +144,7 @@ impl Host {
     fn observe(&self, key: ObjectKey, object: Option<Object>) {
         let mut state = self.state();
         let now = Some(state.now);
-        let update = state.engine.load(&[Observation { key, object: object.map(Arc::new) }], now);
+        let update = state.engine.step(&[Observation { key, object: object.map(Arc::new) }], now);
         drop(state);
         self.writer.queue_records(update.records.iter().cloned(), Urgency::Answers);
         self.touch();
@@ -397,7 +397,7 @@ async fn a_leader_that_knows_no_valid_spec_keeps_the_schedule() {
 async fn drains_from_the_admin_port_are_not_written() {
     let host = Host::new();
     host.create(DRAIN);
-    host.state().engine.set_local_drain(&"c1".into(), Some(Drain::new("c1".into())), None);
+    host.state().engine.step(Input::Drain("c1".into(), Some(Drain::new("c1".into()))), None);
     host.touch();
     assert_eq!(host.status(DRAIN).await, Value::Null);
 }
@@ -496,6 +496,6 @@ async fn statuses_have_all_views_and_dnsendpoints_only_the_last() {
     let mut record = host.state().engine.facts().record_object(&id).expect("a record").clone();
     Arc::make_mut(&mut record).views = Some(mcdns_model::view::parse_annotation("192.0.2.1"));
     let annotated = Observation { key: id.object_key().expect("a key"), object: Some(record) };
-    host.state().engine.load(&[annotated], None);
+    host.state().engine.step(&[annotated], None);
     assert_eq!(written(), [[true, true], [false, false]]);
 }

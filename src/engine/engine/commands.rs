@@ -1,14 +1,11 @@
-//! Inputs of the engine that take effect at once, such as an operator's commands and the results of probes. The inputs
-//! in `staged.rs` wait for the next update instead.
-//!
-//! An *observation* says that one object was created, changed or deleted. Replicas and operators identify a hold by its
-//! checksum.
+//! Applies the inputs other than objects, such as an operator's commands and the results of probes. `input.rs` describes
+//! them.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
-    ClusterName, InventoryReport, Timestamp,
+    ClusterName, Timestamp,
     collections::SortedSet,
     traffic::{Confirmation, Drain, DrainStatus, Probe, ProbeFlags, ProbeResult},
 };
@@ -16,7 +13,6 @@ use mcdns_zone::{Patch, PatchError};
 
 use super::{Engine, check_inputs::CheckInput};
 use crate::{
-    guard::SharedHolds,
     layer::AffectedNames,
     options::{DynamicRecords, Options},
     traffic::{DrainCheckpoint, TrafficChanges},
@@ -24,8 +20,7 @@ use crate::{
 };
 
 impl Engine {
-    /// Replaces the options, for instance when a master file has changed. Everything is recomputed.
-    pub fn replace_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
+    pub(super) fn replace_options(&mut self, options: Options, now: Option<Timestamp>) -> Update {
         self.set_clock(now);
         self.facts.replace_options(options);
         self.checks.note_clusters(&self.facts);
@@ -33,8 +28,7 @@ impl Engine {
         Update { all_records: true, ..self.patch(AffectedNames::All) }
     }
 
-    /// Replaces the dynamic records of a zone.
-    pub fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
+    pub(super) fn replace_dynamic_records(&mut self, apex: &OwnerName, records: &Arc<DynamicRecords>) -> Update {
         let mut names = self.layers.replace_dynamic_records(&self.facts, &self.traffic, apex, records);
         // A workload may have one of the updated names as its target, and must then be recomputed.
         let users = self.recompute(&SortedSet::new(), &[]);
@@ -60,41 +54,20 @@ impl Engine {
         Ok(())
     }
 
-    /// Removes the objects of the hold with this checksum. Returns `None` if there is no such hold.
-    pub fn release(&mut self, checksum: &str, now: Option<Timestamp>) -> Option<Update> {
-        self.guard().holds().iter().find(|hold| hold.checksum == checksum)?;
-        self.guard.adopt_releases([checksum.to_owned()].into());
-        Some(self.apply(&[], &InventoryReport::default(), now))
+    pub(super) fn release(&mut self, checksum: &str, now: Option<Timestamp>) -> Update {
+        if self.guard().holds().iter().any(|hold| hold.checksum == checksum) {
+            self.guard.adopt_releases([checksum.to_owned()].into());
+        }
+        self.tick(now)
     }
 
-    /// Adopts the holds and releases of other replicas. Call it after the first objects of the host are observed.
-    pub fn adopt_shared_holds(&mut self, shared: SharedHolds, now: Option<Timestamp>) -> Update {
-        self.adopt_holds_with_next_batch(shared);
-        self.apply(&[], &InventoryReport::default(), now)
-    }
-
-    /// Cordons or uncordons a cluster at this server, until the opposite request or a change of its cordon annotation.
-    pub fn request_cordon(&mut self, cluster: &ClusterName, cordoned: bool, now: Option<Timestamp>) -> Update {
+    pub(super) fn request_cordon(&mut self, cluster: &ClusterName, cordoned: bool, now: Option<Timestamp>) -> Update {
         self.facts.request_cordon(cluster, cordoned);
         let what = if cordoned { "cordon" } else { "uncordon" };
         Update { asked: Some(format!("{what} of {cluster} at the admin port")), ..self.update_clusters(now) }
     }
 
-    /// Applies the results of probes, and ignores those that no record uses. `held_down` has the probes that fail only
-    /// because they have flapped between passing and failing.
-    pub fn apply_probes(
-        &mut self,
-        results: Vec<(Probe, ProbeResult)>,
-        held_down: &BTreeSet<Probe>,
-        now: Option<Timestamp>,
-    ) -> Update {
-        let mut flags = ProbeFlags::default();
-        flags.held_down.clone_from(held_down);
-        self.apply_flagged_probes(results, &flags, now)
-    }
-
-    /// Like [`Engine::apply_probes`], but `flags` also says which probes were redirected to HTTPS.
-    pub fn apply_flagged_probes(
+    pub(super) fn apply_probes(
         &mut self,
         results: Vec<(Probe, ProbeResult)>,
         flags: &ProbeFlags,
@@ -107,7 +80,7 @@ impl Engine {
         let update = if concerns_members {
             let has_new_hosts = self.review_checks();
             self.facts.stage(touched);
-            let update = self.load(&[], self.facts.now());
+            let update = self.tick(self.facts.now());
             Update { host_names_changed: update.host_names_changed || has_new_hosts, ..update }
         } else {
             self.update(&touched, &[])
@@ -115,15 +88,14 @@ impl Engine {
         Update { asked: Some(reason), causes: Causes::all("health checks"), ..update }
     }
 
-    /// Starts, changes or ends (`None`) a drain at this server only.
-    pub fn set_local_drain(&mut self, name: &Arc<str>, drain: Option<Drain>, now: Option<Timestamp>) -> Update {
+    pub(super) fn set_local_drain(&mut self, name: &Arc<str>, drain: Option<Drain>, now: Option<Timestamp>) -> Update {
         self.facts.advance_clock(now);
         let reason = format!("{} {name} at the admin port", if drain.is_some() { "drain" } else { "undrain" });
         self.traffic.set_local_drain(name, drain);
         self.update_drains(reason)
     }
 
-    /// Like [`Engine::set_local_drain`] in a simulation, for a drain that has reached `status`.
+    /// Starts a drain in a simulation, as if it had reached `status`.
     pub(crate) fn simulate_drain(&mut self, name: &Arc<str>, drain: &Drain, status: Option<DrainStatus>) {
         if let Some(status) = status {
             self.traffic.resume_drain(name, drain, status);
@@ -131,16 +103,16 @@ impl Engine {
         self.set_local_drain(name, Some(drain.clone()), None);
     }
 
-    /// Lets a drain continue, because the publishers have written the records of the phase that `checkpoint` names. An
-    /// outdated checkpoint is ignored.
-    pub fn confirm_checkpoint(
+    pub(super) fn confirm_checkpoint(
         &mut self,
         checkpoint: &DrainCheckpoint,
         confirmation: Confirmation,
-        now: Timestamp,
+        now: Option<Timestamp>,
     ) -> Update {
-        self.facts.advance_clock(Some(now));
-        self.traffic.confirm_checkpoint(checkpoint, confirmation, self.facts.now().unwrap_or(now));
+        self.facts.advance_clock(now);
+        if let Some(now) = self.facts.now() {
+            self.traffic.confirm_checkpoint(checkpoint, confirmation, now);
+        }
         self.update_drains(format!("drain {} has advanced", checkpoint.name))
     }
 

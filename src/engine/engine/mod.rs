@@ -8,9 +8,10 @@
 mod check_inputs;
 mod checks;
 mod commands;
+mod input;
 mod memory;
+mod peers;
 mod release_preview;
-mod staged;
 mod step;
 mod transitions;
 
@@ -24,7 +25,9 @@ use mcdns_model::{RecordId, holders::NameMemory, view::View};
 
 use self::check_inputs::CheckIndex;
 pub use self::{
+    input::{Input, Staged},
     memory::Memory,
+    peers::{DrainSchedules, PeerDeletions, PeerInputs, RemoteChanges},
     release_preview::{ReleasePreview, ReleasedName},
 };
 use crate::{

@@ -4,7 +4,7 @@ use mcdns_dns::{OwnerName, Rrset};
 use mcdns_model::Timestamp;
 use mcdns_zone::Snapshot;
 
-use super::Engine;
+use super::{Engine, Input};
 use crate::update::NameChange;
 
 /// A copy of an engine, with the hold to release.
@@ -41,9 +41,9 @@ impl ReleasePreview {
 
     /// Returns the names that would be lost, followed by those that would get other records.
     pub fn names(mut self) -> Vec<ReleasedName> {
-        self.copy.load(&[], self.now);
+        self.copy.step(Input::Tick, self.now);
         let snapshots: Vec<Snapshot> = self.copy.served().map(|view| view.snapshot().clone()).collect();
-        let update = self.copy.release(&self.checksum, self.now).unwrap_or_default();
+        let update = self.copy.step(Input::Release(&self.checksum), self.now);
         let mut lost = Vec::new();
         let mut moved = Vec::new();
         for (view, earlier) in self.copy.served().zip(&snapshots) {

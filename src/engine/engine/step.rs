@@ -29,14 +29,18 @@ use crate::{
 };
 
 impl Engine {
-    /// Applies observations and returns what changed; an empty slice only lets time pass. Without a clock (`now` is
-    /// none), every grace period counts as over.
-    pub fn load(&mut self, observations: &[Observation], now: Option<Timestamp>) -> Update {
-        self.apply(observations, &InventoryReport::default(), now)
+    /// Lets time pass.
+    pub(super) fn tick(&mut self, now: Option<Timestamp>) -> Update {
+        self.observe(&[], &InventoryReport::default(), now)
     }
 
-    /// Like [`Engine::load`], for a source that also knows why objects have vanished.
-    pub fn apply(&mut self, observations: &[Observation], report: &InventoryReport, now: Option<Timestamp>) -> Update {
+    /// Applies observations, and everything that is staged or due.
+    pub(super) fn observe(
+        &mut self,
+        observations: &[Observation],
+        report: &InventoryReport,
+        now: Option<Timestamp>,
+    ) -> Update {
         let is_set_back = self.set_clock(now);
         let is_first = !std::mem::replace(&mut self.started, true);
         let mut accepted = self.guard.filter(observations, report, &self.facts, self.layers.previous_names());
@@ -87,20 +91,19 @@ impl Engine {
         Update { accepted, causes, ..update }
     }
 
-    /// Returns when to call [`Engine::load`] again even if nothing is observed. If the clock
-    /// [is set back](crate::Facts::is_set_back), call it at once.
+    /// Returns when the next step is needed even if nothing is observed. If the clock
+    /// [is set back](crate::Facts::is_set_back), that is at once.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         let Self { guard, facts, traffic, layers, .. } = self;
         let deadlines = [guard.next_deadline(), facts.next_deadline(), traffic.next_deadline(), layers.next_deadline()];
         deadlines.into_iter().flatten().min()
     }
 
-    /// Notes that the wall clock has jumped by `millis`, so that drains and failback delays keep their real duration.
-    pub fn step_clock(&mut self, millis: i64, now: Timestamp) -> Update {
+    pub(super) fn step_clock(&mut self, millis: i64, now: Option<Timestamp>) -> Update {
         // `set_clock` detects how far the time is behind the last observation, and shifts by that part itself.
-        let visible = self.facts.now().map_or(0, |before| now.0.saturating_sub(before.0).min(0));
+        let visible = self.facts.now().zip(now).map_or(0, |(before, now)| now.0.saturating_sub(before.0).min(0));
         self.facts.stage(self.traffic.shift(millis.saturating_sub(visible)));
-        self.load(&[], Some(now))
+        self.tick(now)
     }
 
     /// Sets the time. Returns whether the clock was set back.

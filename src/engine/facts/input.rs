@@ -197,7 +197,7 @@ impl Facts {
         cleared.chain(self.clusters.next_deadline()).chain(self.discovery.next_deadline()).min()
     }
 
-    /// Whether `now` is before the last observation. If so, call [`crate::Engine::load`] at once.
+    /// Whether `now` is before the last observation. If so, a step is needed at once.
     pub fn is_set_back(&self, now: Timestamp) -> bool {
         self.now.is_some_and(|before| now < before)
     }

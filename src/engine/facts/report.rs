@@ -16,7 +16,7 @@ use mcdns_model::{
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedSet},
     command, help,
-    report::{Entry, ListId, SiteReport, Substitution, UnknownList},
+    report::{Entry, ListId, Substitution, UnknownList},
 };
 
 use super::Facts;
@@ -69,15 +69,6 @@ impl Facts {
         for key in keys.filter(is_wanted).collect::<Vec<_>>() {
             self.discovery.mark_stale(key);
         }
-    }
-
-    /// Takes every list from a report, except the inventories that were read directly. CLI commands use this.
-    pub(crate) fn substitute_all(&mut self, report: Arc<SiteReport>) {
-        let read: SortedSet<ListId> = self.model.clusters.values().map(|entry| ListId::of_cluster(entry)).collect();
-        let lists = report.lists().map(|(list, _)| list).filter(|list| !read.contains(list));
-        let (lists, unknown) = lists.partition(|list| report.knows(list));
-        let states = report.lists().collect_btree();
-        self.substitute(Substitution { report, lists, unknown, states, ..Substitution::default() });
     }
 
     /// Whether the engine has been given a report.

@@ -159,7 +159,7 @@ impl SharedHolds {
 }
 
 impl Guard {
-    /// Like [`crate::Engine::adopt_shared_holds`], as part of the next update, so that no snapshot lacks the held
+    /// Adopts the holds of other replicas in the next update, so that no snapshot lacks the held
     /// objects.
     pub(crate) fn adopt_holds_with_next_batch(&mut self, shared: SharedHolds) {
         self.holds.released.extend(shared.released);

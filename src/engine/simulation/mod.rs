@@ -15,7 +15,7 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedMap, SortedSet},
     level_label,
     member::{Conditions, Health},
-    traffic::{AddressVerdict, Drain, ProbeResult},
+    traffic::{AddressVerdict, Drain, ProbeFlags, ProbeResult},
 };
 
 use self::{
@@ -31,7 +31,10 @@ pub use self::{
     scenario::Scenario,
     survival::{PublisherSurvival, Survival},
 };
-use crate::{engine::Engine, report::Clusters};
+use crate::{
+    engine::{Engine, Input},
+    report::Clusters,
+};
 
 /// What an engine serves, and a copy of its inputs. The copy has no clock, so every grace period and delay counts as over.
 #[derive(Debug)]
@@ -66,7 +69,7 @@ impl Simulator {
         witnesses: &Witnesses,
         inspect: &mut dyn FnMut(&Engine),
     ) -> Result<Simulation, UnknownLocation> {
-        self.copy.load(&[], None);
+        self.copy.step(Input::Tick, None);
         let mut pools = PoolAddresses::new();
         let reports = self
             .copy
@@ -104,7 +107,7 @@ impl Simulator {
             });
         let unready: Vec<_> = unready.collect();
         self.copy.simulate_failed_checks(&failed);
-        self.copy.load(&unready, None);
+        self.copy.step(&unready, None);
         self.set_failing(&failing(&failed));
         let simulation = self.compare(&failed, PoolEvent::Failure(&detector));
         let unchecked = self.served.values().flat_map(|record| {
@@ -116,7 +119,7 @@ impl Simulator {
 
     /// Completes a drain. It replaces any drain of the same name, and keeps its place among the others.
     fn complete_drain(&mut self, name: &Arc<str>, drain: &Drain, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
-        self.copy.load(&[], None);
+        self.copy.step(Input::Tick, None);
         let status = self.copy.traffic().drains().states().get(name).and_then(|state| state.status.clone());
         self.remove_drain(name);
         inspect(&self.copy);
@@ -126,7 +129,7 @@ impl Simulator {
 
     /// Removes drains of a cluster.
     fn undrain(&mut self, cluster: &ClusterName, names: &[Arc<str>], inspect: &mut dyn FnMut(&Engine)) -> Simulation {
-        self.copy.load(&[], None);
+        self.copy.step(Input::Tick, None);
         inspect(&self.copy);
         for name in names {
             self.remove_drain(name);
@@ -136,16 +139,16 @@ impl Simulator {
 
     /// Cordons or uncordons a cluster.
     fn cordon(&mut self, cluster: &ClusterName, cordoned: bool, inspect: &mut dyn FnMut(&Engine)) -> Simulation {
-        self.copy.load(&[], None);
+        self.copy.step(Input::Tick, None);
         inspect(&self.copy);
-        self.copy.request_cordon(cluster, cordoned, None);
+        self.copy.step(Input::Cordon(cluster.clone(), cordoned), None);
         self.compare(&[cluster.clone()].into(), if cordoned { PoolEvent::Cordon } else { PoolEvent::Return })
     }
 
     fn remove_drain(&mut self, name: &Arc<str>) {
         let key = ObjectKey::host(ResourceKind::Drain, &self.copy.facts().options().system_namespace, name);
-        self.copy.load(&[Observation { key, object: None }], None);
-        self.copy.set_local_drain(name, None, None);
+        self.copy.step(&[Observation { key, object: None }], None);
+        self.copy.step(Input::Drain(name.clone(), None), None);
     }
 
     /// Gives every probe a result, which takes precedence over what a leader has published.
@@ -158,7 +161,7 @@ impl Simulator {
             .probe_results()
             .map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(&probe.address))));
         let results = results.collect();
-        self.copy.apply_probes(results, &BTreeSet::new(), None);
+        self.copy.step(Input::Probes(results, ProbeFlags::default()), None);
     }
 
     /// Returns the clusters and external targets with these names or in these regions.

@@ -1,6 +1,7 @@
 //! The restrictions of a Domain apply to every kind of object that a tenant can create.
 
 use builders::{SYSTEM, base_objects, dns_endpoint, domain, domain_for, gone, in_family};
+use mcdns_engine::Staged;
 use mcdns_model::{
     DomainRules, EndpointFamily, NamespaceRule, ObjectKey, Observation, RecordKind, Resource, ResourceKind,
     ServiceRecordFact,
@@ -84,7 +85,7 @@ pub(crate) fn rules(rules: Option<&[(&str, &str)]>, reserve_service_names: bool)
 fn is_admitted(objects: &[Observation], name: &str) -> bool {
     let [with_record, with_endpoint] = [true, false].map(|is_record| {
         let mut federation = Federation::of("c1 us/us1: 10.0.0.1");
-        federation.engine.set_deletion_guard(crate::generators::no_guard());
+        federation.engine.stage(Staged::DeletionGuard(crate::generators::no_guard()));
         if is_record {
             federation = federation.ingress_record(&[name], 0);
         } else {

@@ -1,7 +1,7 @@
 //! Following the printed advice for a conflict moves that name, and changes no other.
 
 use builders::{SYSTEM, created, dns_endpoint, host_object, items};
-use mcdns_engine::HolderRole;
+use mcdns_engine::{HolderRole, Staged};
 use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, NamespaceRule, ObjectKey, Observation, Resource, ResourceKind,
     Timestamp, check::Reason,
@@ -45,10 +45,10 @@ fn contest(name: &str, rules: Option<&str>, records_holder: bool) -> Federation 
         &[name, "example.com", "www.example.com", "a.shop.example.com", "*.shop.example.com"],
     ));
     if records_holder {
-        server.engine.set_holder_role(HolderRole::Leader);
+        server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     }
     server.load(record("blog", 2, &[name, "a.blog.example.com"]));
-    server.engine.set_holder_role(HolderRole::Leader);
+    server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     server
 }
 

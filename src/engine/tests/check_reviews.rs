@@ -1,17 +1,17 @@
 //! A step reviews only the members' checks that it concerns, with the same result as a review of all.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use builders::{
     cluster, dns_endpoint, domain, gone, ingress, ingress_record, member, resolves, service_alone, service_record,
     slice,
 };
 use mcdns_dns::{RecordType, Rrset};
-use mcdns_engine::Engine;
+use mcdns_engine::{Engine, Input, Staged};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, Observation, ServiceRecordFact, Timestamp,
     member::CheckState,
-    traffic::{AddressVerdict, ProbeResult},
+    traffic::{AddressVerdict, ProbeFlags, ProbeResult},
 };
 use proptest::{collection::vec, prelude::*, sample::select};
 use rstest::rstest;
@@ -39,7 +39,7 @@ fn endpoint(name: &str, line: &str) -> Observation {
 
 fn federation(objects: Vec<Observation>) -> Federation {
     let mut federation = Federation { now: Some(Timestamp(0)), ..Federation::default() };
-    federation.engine.set_deletion_guard(generators::no_guard());
+    federation.engine.stage(Staged::DeletionGuard(generators::no_guard()));
     federation.load([vec![domain("galactic", "example.com")], objects].concat());
     federation
 }
@@ -88,7 +88,7 @@ fn the_reviews_of_a_step_do_not_grow_with_the_number_of_clusters(#[values(10, 20
     let before = federation.engine.check_reviews();
     let (probe, _) = federation.engine.traffic().probe_results().next().expect("a probe");
     let results = vec![(probe.clone(), ProbeResult::new(AddressVerdict::Failing))];
-    federation.engine.apply_probes(results, &BTreeSet::new(), federation.now);
+    federation.engine.step(Input::Probes(results, ProbeFlags::default()), federation.now);
     assert_eq!(federation.engine.check_reviews() - before, 1);
     let (_, first) = federation.engine.facts().cluster_states().next().expect("a member");
     assert_eq!(first.check.as_ref().map(|check| check.state), Some(CheckState::Failing));
@@ -172,15 +172,15 @@ fn change() -> impl Strategy<Value = Change> {
 fn apply(federation: &mut Federation, change: Change) {
     let Federation { engine, now } = federation;
     match change {
-        Change::Object(object) => engine.load(&[object], *now),
+        Change::Object(object) => engine.step(&[object], *now),
         Change::Dynamic(owner) => {
             let rrset = Rrset::new(RecordType::A, 5, vec![[10, 3, 0, 1].into()]);
             let records = Arc::new([(owner.parse().expect("a name"), vec![rrset])].into());
-            engine.replace_dynamic_records(&"example.com".parse().expect("a name"), &records)
+            engine.step(Input::DynamicRecords("example.com".parse().expect("a name"), records), None)
         }
         Change::Probes(verdict) => {
             let results = engine.traffic().probe_results().map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict)));
-            engine.apply_probes(results.collect(), &BTreeSet::new(), *now)
+            engine.step(Input::Probes(results.collect(), ProbeFlags::default()), *now)
         }
     };
 }
@@ -205,7 +205,7 @@ proptest! {
             apply(&mut federation, change);
             let incremental = results(&federation.engine);
             let options = federation.engine.facts().options().clone();
-            federation.engine.replace_options(options, federation.now);
+            federation.engine.step(Input::Options(options), federation.now);
             prop_assert_eq!(incremental, results(&federation.engine));
         }
     }

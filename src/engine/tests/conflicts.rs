@@ -2,6 +2,7 @@
 
 use builders::{SYSTEM, base_objects, created, gone, host_object, ingress, ingress_record, service_record};
 use mcdns_dns::OwnerName;
+use mcdns_engine::Staged;
 use mcdns_model::{
     DomainFact, EndpointFamily, EndpointsFact, ForeignRrset, NamespacedName, Observation, RecordId, RecordKind,
     Resource, ResourceKind, ServiceRecordFact,
@@ -181,7 +182,7 @@ fn a_domain_may_say_who_claims_names() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1")
         .service_record(ServiceRecordFact::default())
         .ingress_record(&["www.example.com", "www.example.net"], 0);
-    federation.engine.set_deletion_guard(crate::generators::no_guard());
+    federation.engine.stage(Staged::DeletionGuard(crate::generators::no_guard()));
     federation.load(vec![only(&["shop"])]);
     assert!(federation.conditions(RecordKind::Service).starts_with("!Accepted:NamespaceNotAllowed"));
     assert!(federation.conditions(RecordKind::Service).ends_with("!Ready:NotAccepted"));

@@ -3,6 +3,7 @@
 use builders::{
     base_objects, cluster, cluster_at, domain, gone, ingress_record, items, member, member_object, service_record,
 };
+use mcdns_engine::Input;
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
     Timestamp,
@@ -24,7 +25,7 @@ fn cordoned(name: &str, place: &str, ready: ConditionStatus) -> Observation {
 fn a_cordon_reports_the_names_that_lose_their_last_cluster() {
     let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
     let mut emptied = |cluster: &str| {
-        let update = federation.engine.request_cordon(&cluster.into(), true, None);
+        let update = federation.engine.step(Input::Cordon(cluster.into(), true), None);
         federation.engine.inspect().names_emptied_by(&update).into_iter().map(ToString::to_string).collect::<Vec<_>>()
     };
     assert_eq!(emptied("c2"), [""; 0], "its levels fall back to c1");
@@ -177,7 +178,7 @@ fn serves_c2(federation: &Federation) -> bool {
 fn overridden(is_cordon: bool) -> Federation {
     let mut federation = Federation::of(BOTH).service_record(ServiceRecordFact::default());
     federation.load(vec![if is_cordon { plain() } else { annotated("upgrade") }]);
-    federation.engine.request_cordon(&"c2".into(), is_cordon, None);
+    federation.engine.step(Input::Cordon("c2".into(), is_cordon), None);
     assert_eq!(serves_c2(&federation), !is_cordon);
     federation
 }
@@ -209,7 +210,7 @@ fn a_local_uncordon_outlasts_a_restart_that_forgets_the_reason() {
 #[rstest]
 fn the_opposite_request_leaves_nothing_behind(#[values(true, false)] is_cordon: bool) {
     let mut federation = overridden(is_cordon);
-    federation.engine.request_cordon(&"c2".into(), !is_cordon, None);
+    federation.engine.step(Input::Cordon("c2".into(), !is_cordon), None);
     assert_eq!(serves_c2(&federation), is_cordon);
     assert!(federation.engine.facts().asked_cordons().is_empty());
 }

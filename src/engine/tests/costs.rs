@@ -1,7 +1,7 @@
 //! A change recomputes and rewrites only the records that it concerns.
 
 use builders::{cluster, cluster_at, domain, gone, items, member, member_object, node, service_record};
-use mcdns_engine::{Engine, Setup};
+use mcdns_engine::{Engine, Setup, Staged};
 use mcdns_model::{
     ClusterFact, ConditionStatus, RecordKind, Resource, ResourceKind, Scope, ServiceRecordFact, Unreadable,
     discovery::{ServiceFact, ServiceType, SliceFact, SourceKind, targets},
@@ -66,7 +66,7 @@ fn only_the_last_late_member_recomputes_the_records_of_others() {
     for (index, (name, records)) in names.into_iter().zip([1, 1, 1, 4]).enumerate() {
         let list = |name: &&str| ListId { scope: Scope::Member((*name).into()), kind: ResourceKind::DiscoveredService };
         let unknown = names[index + 1..].iter().map(list).collect();
-        federation.engine.substitute(Substitution { unknown, ..Substitution::default() });
+        federation.engine.stage(Staged::Substitution(Substitution { unknown, ..Substitution::default() }));
         let (kind, load_balancer) = (ServiceType::LoadBalancer, targets(["10.0.0.1".to_owned()]));
         let service = ServiceFact { is_labelled: true, kind, load_balancer, ..ServiceFact::default() };
         let slice = SliceFact { service: name.into(), ready: 1, total: 1, ..SliceFact::default() };

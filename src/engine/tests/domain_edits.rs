@@ -1,7 +1,7 @@
 //! An edit of a Domain that denies a served name is an error for an hour.
 
 use builders::{SYSTEM, base_objects, dns_endpoint, domain, domain_for, host_object, ingress_record, service_record};
-use mcdns_engine::{Engine, HolderRole, Setup};
+use mcdns_engine::{Engine, HolderRole, Input, Setup, Staged};
 use mcdns_model::{
     DomainFact, Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
     check::{Finding, Reason, Severity},
@@ -37,7 +37,7 @@ fn starting(views: &[&str]) -> Federation {
 
 fn running(views: &[&str]) -> Federation {
     let mut server = starting(views);
-    server.engine.set_holder_role(HolderRole::Leader);
+    server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     server
 }
 
@@ -164,7 +164,7 @@ fn a_held_edit_is_no_error_however_it_ends(
     let checksum = server.engine.guard().holds()[0].checksum.clone();
     assert_eq!(errors(&server), []);
     if is_released {
-        server.engine.release(&checksum, server.now).unwrap();
+        server.engine.step(Input::Release(&checksum), server.now);
     } else {
         server.load(vec![domain("galactic", "example.com")]);
     }

@@ -39,7 +39,7 @@ impl Federation {
 
     #[allow(clippy::needless_pass_by_value, reason = "tables write `vec![…]`, which reads better without a reference")]
     pub(crate) fn load(&mut self, observations: Vec<Observation>) -> Update {
-        let update = self.engine.load(&observations, self.now);
+        let update = self.engine.step(&observations, self.now);
         assert_eq!(update.refused, []);
         update
     }

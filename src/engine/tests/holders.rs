@@ -6,7 +6,9 @@ use builders::{
     SYSTEM, base_objects, created, dns_endpoint, domain, domain_for, gone, host_object, items, service_record,
 };
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, HolderRole, Remote, Scenario, Setup, SharedHolds, Simulator};
+use mcdns_engine::{
+    Engine, HolderRole, Input, PeerInputs, Remote, RemoteChanges, Scenario, Setup, SharedHolds, Simulator, Staged,
+};
 use mcdns_model::{
     IngressRecordFact, ObjectKey, Observation, Resource, ResourceKind, ServiceRecordFact,
     discovery::{AnnotatedService, Annotations, IngressFact, ServiceFact, ServiceType, SourceKind},
@@ -84,7 +86,7 @@ fn with_base(objects: Vec<Observation>) -> Vec<Observation> {
 fn leader(objects: Vec<Observation>) -> Federation {
     let mut server = unstarted(&[]);
     server.load(with_base(objects));
-    server.engine.set_holder_role(HolderRole::Leader);
+    server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     server
 }
 
@@ -112,7 +114,10 @@ fn stored(server: &Federation) -> SharedHolds {
 }
 
 fn receive(server: &mut Federation, names: NameMemory) {
-    server.engine.set_remote(Remote { names: vec![names], ..Remote::default() }, []);
+    server.engine.stage(Staged::Peers(PeerInputs {
+        remote: Some(RemoteChanges { state: Remote { names: vec![names], ..Remote::default() }, entries: Vec::new() }),
+        ..PeerInputs::default()
+    }));
     server.load(Vec::new());
 }
 
@@ -166,10 +171,10 @@ fn a_namespace_is_warned_once_if_its_mixed_hosts_do_not_fit() {
 #[test]
 fn admission_and_static_records_come_first() {
     let mut server = held_by(1);
-    server.engine.set_deletion_guard(generators::no_guard());
+    server.engine.stage(Staged::DeletionGuard(generators::no_guard()));
     server.load(vec![domain_for("team2")]);
     assert_eq!(owner(&server), Some(2));
-    server.engine.replace_options(with_static("example.com", &["www.example.com A 10.0.0.7"]), None);
+    server.engine.step(Input::Options(with_static("example.com", &["www.example.com A 10.0.0.7"])), None);
     assert_eq!(owner(&server), Some(7));
 }
 
@@ -218,7 +223,7 @@ fn each_view_has_its_own_holder() {
     let mut server = unstarted(&["inside", "outside"]);
     server
         .load(with_base([only_in("inside", claim(Record, 1, 10)), only_in("outside", claim(Record, 2, 20))].concat()));
-    server.engine.set_holder_role(HolderRole::Leader);
+    server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     let update = server.load([claim(Record, 1, 10), claim(Record, 2, 20)].concat());
     assert!(update.views.iter().all(|view| view.patch.is_empty()));
     let holders = r#"{"inside":{"www.example.com":"team1"},"outside":{"www.example.com":"team2"}}"#;
@@ -228,10 +233,10 @@ fn each_view_has_its_own_holder() {
 #[test]
 fn a_contest_that_began_before_the_data_was_complete_has_no_holder() {
     for mut server in [unstarted(&[]), leader(Vec::new())] {
-        server.engine.set_holder_role(HolderRole::Incomplete);
+        server.engine.stage(Staged::HolderRole(HolderRole::Incomplete));
         server.load(with_base(claim(Service, 1, 20)));
         server.load(both());
-        server.engine.set_holder_role(HolderRole::Leader);
+        server.engine.stage(Staged::HolderRole(HolderRole::Leader));
         server.load(with_base(both()));
         assert_eq!((owner(&server), server.engine.name_memory().holders.is_empty()), (Some(2), true));
     }
@@ -251,7 +256,7 @@ fn a_claim_that_is_found_after_a_restart_takes_no_name() {
 #[case::new_view(&["inside"])]
 fn a_new_replica_keeps_a_holder_that_it_has_not_read_yet(#[case] views: &[&str]) {
     let mut server = unstarted(views);
-    server.engine.adopt_holds_with_next_batch(stored(&held_by(1)));
+    server.engine.stage(Staged::Holds(stored(&held_by(1))));
     server.load(with_base(claim(Service, 2, 10)));
     assert_eq!(server.engine.name_memory().holders, held_by(1).engine.name_memory().holders);
     server.load(both());
@@ -263,9 +268,10 @@ fn a_new_replica_keeps_a_holder_that_it_has_not_read_yet(#[case] views: &[&str])
 #[case(HolderRole::Leader, 2)]
 fn replicas_follow_their_leader(#[case] role: HolderRole, #[case] expected: u8) {
     let mut server = held_by(2);
-    server.engine.set_holder_role(role);
+    server.engine.stage(Staged::HolderRole(role));
     for shared in [stored(&held_by(1)), SharedHolds::default()] {
-        server.engine.adopt_shared_holds(shared, None);
+        server.engine.stage(Staged::Holds(shared));
+        server.engine.step(Input::Tick, None);
         assert_eq!(owner(&server), Some(expected));
     }
 }
@@ -276,7 +282,8 @@ fn a_follower_offers_a_missing_holder_once() {
         (held_by(1).engine.name_memory().holders.clone(), NameHolders::default(), leader(both()));
     assert_eq!(stored(&held_by(2)).with_new_holders(&own, &none), stored(&held_by(2)));
     assert_eq!(stored(&server).with_new_holders(&own, &own), stored(&server));
-    server.engine.adopt_shared_holds(stored(&server).with_new_holders(&own, &none), None);
+    server.engine.stage(Staged::Holds(stored(&server).with_new_holders(&own, &none)));
+    server.engine.step(Input::Tick, None);
     assert_eq!(owner(&server), Some(1));
 }
 

@@ -13,6 +13,7 @@ use builders::{
     SYSTEM, backends, cluster, cluster_at, created, domain, gone, host_object, ingress_record, items, member,
     member_object, node, slice,
 };
+use mcdns_engine::Input;
 use mcdns_model::{
     ClusterFact, ClusterName, ConditionStatus, DomainFact, EndpointsFact, InventoryReport, ObjectKey, Observation,
     Resource, ResourceKind, Timestamp, check::Reason,
@@ -169,7 +170,7 @@ fn the_endpoint_slice_of_another_service_replaces_none() {
 fn a_cluster_that_was_cordoned_here_stays_so_while_its_deletion_is_held() {
     let (mut federation, _) = federation(12);
     federation.now = Some(Timestamp(0));
-    federation.engine.request_cordon(&"c1".into(), true, federation.now);
+    federation.engine.step(Input::Cordon("c1".into(), true), federation.now);
     assert_eq!(federation.served().len(), 0);
     federation.load(vec![gone(cluster_at("c1", "us/us1", ConditionStatus::True).key)]);
     assert!(federation.findings().contains(&"held".to_owned()));
@@ -344,7 +345,7 @@ fn an_update_lists_the_records_that_a_release_removes() {
     federation.load(all_gone(&records));
     let release = released_by_domain(&checksum(&federation));
     // No later observation reports these records, because they were deleted from the host earlier.
-    assert_eq!(federation.engine.load(&[release], None).records.len(), 12);
+    assert_eq!(federation.engine.step(&[release], None).records.len(), 12);
 }
 
 /// Twelve clusters, each with a load balancer for the record of its name.
@@ -374,7 +375,7 @@ fn key_of(cluster: &str) -> ObjectKey {
 fn remove_clusters(federation: &mut Federation, names: &BTreeSet<ClusterName>) {
     let observations: Vec<Observation> = names.iter().map(|name| gone(key_of(name))).collect();
     let report = InventoryReport { unwatched: names.clone(), ..InventoryReport::default() };
-    federation.engine.apply(&observations, &report, None);
+    federation.engine.step(Input::Objects(&observations, Some(&report)), None);
 }
 
 #[test]
@@ -402,7 +403,7 @@ fn clusters_that_leave_one_after_another_are_held_when_none_is_left() {
     for (seconds, name) in (100..).zip(&names) {
         federation.now = at(seconds);
         let report = InventoryReport { unwatched: [name.clone()].into(), ..InventoryReport::default() };
-        federation.engine.apply(&[gone(key_of(name))], &report, federation.now);
+        federation.engine.step(Input::Objects(&[gone(key_of(name))], Some(&report)), federation.now);
         assert_eq!(federation.served().len(), 12, "{name}");
         assert_eq!(federation.findings().contains(&"held".to_owned()), seconds == 111, "{name}");
     }

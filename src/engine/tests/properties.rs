@@ -8,14 +8,14 @@ use std::{
 
 use builders::{SYSTEM, base_objects, cluster_at, domain, entry, items, member, service_record};
 use mcdns_dns::{RecordType, Rrset, Serial, Soa, display_rdata};
-use mcdns_engine::{DynamicRecords, Engine, Options, Scenario, Setup, Simulator};
+use mcdns_engine::{DynamicRecords, Engine, Input, Options, Scenario, Setup, Simulator, Staged};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, Endpoint, EndpointFamily, EndpointsFact, HostAddressesFact,
     IngressRecordFact, NodeFact, Object, ObjectKey, Observation, PlacementFact, Resource, ResourceKind, Scope,
     ServiceRecordFact, Timestamp,
     discovery::{ServiceFact, ServiceType, SourceKind},
     report::{ListId, Substitution},
-    traffic::{AddressVerdict, Drain, ProbeResult},
+    traffic::{AddressVerdict, Drain, ProbeFlags, ProbeResult},
     view::{View, parse_annotation},
 };
 use mcdns_zone::{Snapshot, Zone};
@@ -237,7 +237,7 @@ fn probe(engine: &mut Engine, now: Option<Timestamp>) {
         let fails = probe.address.to_string().ends_with('2');
         (probe.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
     });
-    assert_eq!(engine.apply_probes(results.collect(), &[].into(), now).refused, []);
+    assert_eq!(engine.step(Input::Probes(results.collect(), ProbeFlags::default()), now).refused, []);
 }
 
 /// Begins the lines that are hints in the explanation of a name.
@@ -308,7 +308,7 @@ fn generated_objects_give_names_in_every_source() {
         });
         let mut engine =
             Engine::new(Setup { discovery: generators::options(sources), views: views.to_vec(), ..Setup::default() });
-        engine.load(&objects, None);
+        engine.step(&objects, None);
         engine
     };
     let has_address = |engine: Engine| {
@@ -370,11 +370,11 @@ fn only_a_server_that_has_seen_the_address_of_a_service_reports_its_loss() {
     };
     for had_address in [false, true] {
         let mut engine = Engine::new(Setup { discovery: generators::options(&SOURCES), ..Setup::default() });
-        engine.load(&generators::base(), None);
+        engine.step(&generators::base(), None);
         if had_address {
-            engine.load(&[service(ServiceType::LoadBalancer, &["10.0.0.6"])], None);
+            engine.step(&[service(ServiceType::LoadBalancer, &["10.0.0.6"])], None);
         }
-        engine.load(&[service(ServiceType::NodePort, &[])], None);
+        engine.step(&[service(ServiceType::NodePort, &[])], None);
         let (_, _, findings) = results(&engine);
         assert!(findings.iter().any(|finding| finding.contains("spec.type")), "{findings:?}");
         assert_eq!(findings.iter().any(|finding| reports_a_lost_address(finding)), had_address, "{findings:?}");
@@ -391,13 +391,13 @@ fn compare_with_full_rebuilds(
     let engine =
         || Engine::new(Setup { discovery: generators::options(sources), views: views.to_vec(), ..Setup::default() });
     let mut incremental = engine();
-    incremental.set_deletion_guard(generators::no_guard());
+    incremental.stage(Staged::DeletionGuard(generators::no_guard()));
     let mut known = BTreeMap::new();
     let mut time = 100_000;
     for (batch, seconds) in [([generators::base(), start].concat(), 0)].into_iter().chain(steps) {
         time += seconds * 1000;
         let now = Some(Timestamp(time));
-        let update = incremental.load(&batch, now);
+        let update = incremental.step(&batch, now);
         prop_assert_eq!(update.refused, []);
         // Accepted objects include what they keep of their previous version, as in the state directory.
         known.extend(update.accepted.into_iter().map(|one| (one.key.clone(), one)));
@@ -407,7 +407,7 @@ fn compare_with_full_rebuilds(
         full.remember(incremental.memory());
         full.remember_traffic(incremental.traffic().memory());
         let objects: Vec<_> = known.values().rev().filter(|one| one.object.is_some()).cloned().collect();
-        prop_assert_eq!(full.load(&objects, now).refused, []);
+        prop_assert_eq!(full.step(&objects, now).refused, []);
         probe(&mut full, now);
         let [mut incremental, mut full] = [&incremental, &full].map(|engine| results_with_traffic(engine, now));
         ignore_lost_addresses(&mut incremental, &mut full);
@@ -448,19 +448,19 @@ proptest! {
         let views = views()[..2 * usize::from(has_views)].to_vec();
         let mut engine = Engine::new(Setup { discovery: generators::options(&SOURCES), views, ..Setup::default() });
         let mut time = Timestamp(100_000);
-        engine.load(&generators::base(), Some(time));
+        engine.step(&generators::base(), Some(time));
         for (draws, unknown, seconds) in [(start, Vec::new(), 0)].into_iter().chain(steps) {
             time = time.plus_seconds(seconds);
             let unknown = unknown.into_iter().map(|(cluster, is_for_records)| {
                 let kind = if is_for_records { ResourceKind::Service } else { ResourceKind::DiscoveredService };
                 ListId { scope: Scope::Member(cluster.into()), kind }
             });
-            engine.substitute(Substitution { unknown: unknown.collect(), ..Substitution::default() });
-            engine.load(&draws.into_iter().map(Draw::observation).collect::<Vec<_>>(), Some(time));
+            engine.stage(Staged::Substitution(Substitution { unknown: unknown.collect(), ..Substitution::default() }));
+            engine.step(&draws.into_iter().map(Draw::observation).collect::<Vec<_>>(), Some(time));
             probe(&mut engine, Some(time));
             let waiting = |engine: &Engine| engine.served().map(|view| view.unresolved_names()).collect::<Vec<_>>();
             let (before, waited) = (results_with_traffic(&engine, Some(time)), waiting(&engine));
-            engine.replace_options(Options::default(), Some(time));
+            engine.step(Input::Options(Options::default()), Some(time));
             prop_assert_eq!(&before ^ &results_with_traffic(&engine, Some(time)), BTreeSet::new());
             prop_assert_eq!(waited, waiting(&engine));
         }
@@ -487,7 +487,7 @@ proptest! {
         let mut last: BTreeMap<ObjectKey, Observation> = BTreeMap::new();
         let now = Some(Timestamp(100_000));
         for batch in &batches {
-            let update = incremental.load(batch, now);
+            let update = incremental.step(batch, now);
             prop_assert_eq!(update.refused, []);
             last.extend(update.accepted.into_iter().map(|observation| (observation.key.clone(), observation)));
         }
@@ -501,7 +501,7 @@ proptest! {
         });
         let mut full = Engine::new(Setup::default());
         full.remember(incremental.memory());
-        prop_assert_eq!(full.load(&known, now).refused, []);
+        prop_assert_eq!(full.step(&known, now).refused, []);
         prop_assert_eq!(results(&incremental), results(&full));
     }
 
@@ -509,16 +509,17 @@ proptest! {
     fn dynamic_records_follow_every_change_and_replace_nothing(
         steps in proptest::collection::vec((proptest::collection::vec(observation(), 1..6), dynamic_records()), 1..12),
     ) {
-        let (apex, now) = ("example.com".parse().expect("a name"), Some(Timestamp(100_000)));
+        let apex: mcdns_dns::OwnerName = "example.com".parse().expect("a name");
+        let now = Some(Timestamp(100_000));
         let (mut incremental, mut plain) = (Engine::new(Setup::default()), Engine::new(Setup::default()));
         let start = base_objects("");
         for (batch, records) in [(start, None)].iter().chain(&steps) {
-            plain.load(batch, now);
-            prop_assert_eq!(incremental.load(batch, now).refused, []);
+            plain.step(batch, now);
+            prop_assert_eq!(incremental.step(batch, now).refused, []);
             if let Some(records) = records {
-                prop_assert_eq!(incremental.replace_dynamic_records(&apex, records).refused, []);
+                prop_assert_eq!(incremental.step(Input::DynamicRecords(apex.clone(), records.clone()), None).refused, []);
             }
-            prop_assert_eq!(incremental.replace_options(Options::default(), now).changes, []);
+            prop_assert_eq!(incremental.step(Input::Options(Options::default()), now).changes, []);
             for (name, generated) in plain.default_view().snapshot().zone(&apex).iter().flat_map(|zone| zone.expanded()) {
                 let entry = incremental.default_view().snapshot().zone(&apex).and_then(|zone| zone.entry(&name));
                 let shown = incremental.inspect().shown(&name, entry.as_ref());
@@ -534,7 +535,7 @@ proptest! {
         region in label(),
     ) {
         let mut engine = Engine::new(Setup::default());
-        engine.load(&observations, Some(Timestamp(100_000)));
+        engine.step(&observations, Some(Timestamp(100_000)));
         for scenario in [
             Scenario::Fail { clusters: vec![cluster.to_owned()], regions: Vec::new() },
             Scenario::Fail { clusters: Vec::new(), regions: vec![region] },
@@ -572,7 +573,7 @@ proptest! {
             service_record("test", &first, spec),
             Observation::new(service, Resource::LoadBalancer(items(&["10.0.0.1"]))),
         ]);
-        prop_assert_eq!(engine.load(&observations, None).refused, []);
+        prop_assert_eq!(engine.step(&observations, None).refused, []);
         for key in engine.inspect().record_ids() {
             for endpoint in engine.default_view().endpoints_of(key).expect("the record is exists") {
                 prop_assert!(endpoint.owner.len() <= 253, "{}", endpoint.owner);

@@ -6,7 +6,7 @@ use builders::{
     SYSTEM, backends, base_objects, cluster, cluster_at, domain, endpoints, gone, host_object, ingress, ingress_record,
     items, member, member_object, node, placement, service, service_alone, service_record, slice,
 };
-use mcdns_engine::{Options, StatusEntries};
+use mcdns_engine::{Options, Staged, StatusEntries};
 use mcdns_model::{
     ClusterFact, Condition, ConditionStatus, DomainFact, EndpointsFact, NamespacedName, Observation, Origin,
     PlacementFact, RecordId, RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp, Unreadable,
@@ -163,7 +163,7 @@ fn s12_a_cluster_without_availability_zones_has_global_and_region() {
 fn s13_a_missing_domain_is_reported_and_its_names_are_removed() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1").service_record(ServiceRecordFact::default());
     assert!(!federation.served().is_empty());
-    federation.engine.set_deletion_guard(crate::generators::no_guard());
+    federation.engine.stage(Staged::DeletionGuard(crate::generators::no_guard()));
     federation.load(vec![gone(domain("galactic", "example.com").key)]);
     assert_eq!(federation.status(RecordKind::Service), status_lines("no domain", "c1 us/us1: 10.20.30.1"));
     let conditions = federation.conditions(RecordKind::Service);
@@ -175,7 +175,7 @@ fn s13_a_missing_domain_is_reported_and_its_names_are_removed() {
 #[test]
 fn s14_a_changed_domain_moves_all_names() {
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1").service_record(ServiceRecordFact::default());
-    federation.engine.set_deletion_guard(crate::generators::no_guard());
+    federation.engine.stage(Staged::DeletionGuard(crate::generators::no_guard()));
     federation.load(vec![domain("galactic", "example.net")]);
     assert_eq!(federation.status(RecordKind::Service), status_lines("example.net", "c1 us/us1: 10.20.30.1"));
     assert_eq!(federation.served().iter().filter(|line| line.contains("example.com")).count(), 0);
@@ -401,7 +401,7 @@ fn what_cannot_be_read_in_a_cluster_degrades_the_records_that_need_it() {
             let why = Unreadable { reason: "Forbidden".into(), message: "it is forbidden".into() };
             fact.unreadable.insert(kind, why);
         }
-        let update = federation.engine.load(&[c2], None);
+        let update = federation.engine.step(&[c2], None);
         assert!(update.all_records, "{kind:?}: their statuses are looked at");
         let name = "nginx.test.galactic.svc.example.com".parse().expect("a name");
         let record = federation.engine.inspect().explain(&name).record.expect("the name has a record");

@@ -7,7 +7,7 @@ use builders::{
     service_alone, service_record,
 };
 use mcdns_dns::{OwnerName, RecordType, Rrset, display_rdata};
-use mcdns_engine::Options;
+use mcdns_engine::{Input, Options};
 use mcdns_model::{
     ConditionStatus, EndpointsFact, ObjectKey, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
     Timestamp,
@@ -227,7 +227,7 @@ fn all_changes_of_a_cluster_have_the_same_cause() {
     let unready = cluster_at("c2", "eu/eu1", ConditionStatus::False);
     assert_eq!(cause(&mut federation(TWO), vec![unready], &global), "cluster c2");
     let mut federation = federation(TWO);
-    let cordoned = federation.engine.request_cordon(&"c2".into(), true, None);
+    let cordoned = federation.engine.step(Input::Cordon("c2".into(), true), None);
     let reported = &federation.engine.default_view().names_changed_by(&cordoned)[&name("example.com")];
     assert_eq!(&*reported.names[&name(&global)], "cluster c2");
 }
@@ -262,7 +262,7 @@ fn names_that_depend_on_a_host_name_without_an_answer_are_unsettled_until_there_
     assert_eq!(why, "no resolver has answered for the load balancer late.lb.test yet");
     // With a hosts file, a missing host name is known to have no address.
     let mut of_file = self::federation("c1 us/us1: late.lb.test; c2 eu/eu1: 10.20.30.2; c3 ap/ap1: -");
-    of_file.engine.replace_options(Options { host_names_are_final: true, ..Options::default() }, None);
+    of_file.engine.step(Input::Options(Options { host_names_are_final: true, ..Options::default() }), None);
     assert_eq!(unsettled(&of_file), [""; 0]);
     // The resolver finds no address. The answers stay the same, but publishers must be notified.
     let update = federation.load(vec![resolves("late.lb.test", &[])]);
@@ -325,7 +325,7 @@ fn a_lost_resolver_alone_never_changes_what_is_published() {
     // As when another host name has its first answer.
     move_at(&mut federation, 10, &["10.20.30.2", "10.20.30.9"]);
     assert_eq!(federation.engine.next_deadline(), None);
-    federation.engine.replace_options(Options::default(), Some(second(86_400)));
+    federation.engine.step(Input::Options(Options::default()), Some(second(86_400)));
     assert_eq!(unsettled(&federation).len(), 3);
 }
 

@@ -24,7 +24,7 @@ type PolicyRank = (bool, bool, Option<Timestamp>, NamespacedName);
 pub(super) struct Policies {
     by_record: SortedMap<RecordId, SortedSet<PolicyRank>>,
     indexed: SortedMap<NamespacedName, (PolicyRank, Arc<Policy>)>,
-    /// See [`crate::Engine::set_reported_status`].
+    /// See [`crate::PeerInputs::policy_statuses`].
     reported: SortedMap<NamespacedName, PolicyStatus>,
     /// The deleted policies that the deletion guard keeps in effect.
     pub(super) held: BTreeSet<NamespacedName>,

@@ -1,6 +1,6 @@
 use builders::{domain, gone};
 use mcdns_dns::Serial;
-use mcdns_engine::{Options, Setup, StaticZone, ZoneOptions};
+use mcdns_engine::{Input, Options, Setup, StaticZone, ZoneOptions};
 use mcdns_model::{Observation, zone_serial::PublishedSerial};
 use mcdns_state::HistoryLimits;
 use mcdns_zone::{assembly, master};
@@ -44,11 +44,11 @@ impl Server {
     }
 
     fn observe(&mut self, observations: &[Observation]) {
-        self.commit(|engine| engine.load(observations, Some(NOW)));
+        self.commit(|engine| engine.step(observations, Some(NOW)));
     }
 
     fn replace_options(&mut self, options: Options) {
-        self.commit(|engine| engine.replace_options(options, Some(NOW)));
+        self.commit(|engine| engine.step(Input::Options(options), Some(NOW)));
     }
 
     fn commit(&mut self, change: impl FnOnce(&mut Engine) -> Update) {
@@ -60,7 +60,7 @@ impl Server {
 
 /// As much as is done of a change when an error ends it before it is served.
 fn fail_with(server: &mut Server, options: Options) {
-    let update = server.engine.replace_options(options, Some(NOW));
+    let update = server.engine.step(Input::Options(options), Some(NOW));
     server.catalog.digests.record(&update);
 }
 
@@ -261,7 +261,7 @@ fn the_same_change_at_two_names_during_a_restart_raises_the_serial_and_ends_the_
 #[test]
 fn a_released_update_is_committed() {
     let Server { mut engine, mut catalog } = Server::new(options(1, &["a 60 IN A 192.0.2.10"]));
-    let mut update = engine.load(&[], Some(NOW));
+    let mut update = engine.step(Input::Tick, Some(NOW));
     catalog.commit_update(&mut engine, &mut update, false, NOW).unwrap();
     let snapshot = catalog.store().load();
     let zone = snapshot.zone(&"example.com".parse().unwrap()).expect("the zone is served");

@@ -1,7 +1,7 @@
 //! A replicated zone with an internal and a public view.
 
 use mcdns_dns::RecordType;
-use mcdns_engine::{NameServer, Options, Setup, ZoneOptions};
+use mcdns_engine::{Input, NameServer, Options, Setup, ZoneOptions};
 use mcdns_model::{view::View, zone_serial::PublishedSerial};
 use mcdns_serve::{AccessList, Answer, Client, Policy, Responder, Transport};
 
@@ -42,7 +42,7 @@ impl Replica {
             engine: Engine::new(Setup { options: options(1), views: views.into(), ..Setup::default() }),
             catalog: Catalog::new(Arc::default(), true),
         };
-        this.commit(|engine| engine.load(&[builders::domain("d", "example.com")], Some(NOW)));
+        this.commit(|engine| engine.step(&[builders::domain("d", "example.com")], Some(NOW)));
         this
     }
 
@@ -98,7 +98,7 @@ fn each_view_transfers_its_part_of_the_published_generation() {
     let mut replica = Replica::new("127.0.0.1");
     assert_eq!(replica.rcodes("example.com", RecordType::AXFR), [SERVFAIL; 2]);
     let first = replica.propose(0);
-    replica.commit(|engine| engine.replace_options(options(2), Some(NOW)));
+    replica.commit(|engine| engine.step(Input::Options(options(2)), Some(NOW)));
     replica.see(first);
     replica.assert_version(RecordType::NS, 2);
     replica.assert_version(RecordType::AXFR, 1);

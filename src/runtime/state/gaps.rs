@@ -4,7 +4,7 @@
 //! as denying a name with NXDOMAIN or deleting a published record. The *catalog* builds the snapshots that queries are
 //! answered from.
 
-use mcdns_engine::{FailbackRole, HolderRole};
+use mcdns_engine::{FailbackRole, HolderRole, Staged};
 use mcdns_model::{ClusterName, Scope, Timestamp, report::UnknownList, site::SiteName};
 use mcdns_serve::Condition;
 
@@ -206,13 +206,10 @@ impl State {
             (true, false) => HolderRole::Follower,
             (true, true) => HolderRole::Leader,
         };
-        if !self.engine.set_holder_role(role) {
-            return;
+        if self.holder_role.replace(role) != Some(role) {
+            self.stage_and_compute(Staged::HolderRole(role), now, commit);
+            self.journal.update_memory(&self.engine);
         }
-        if !self.engine.name_memory().holders.is_empty() || !self.engine.name_memory().mixed_hosts.is_empty() {
-            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
-        }
-        self.journal.update_memory(&self.engine);
     }
 
     /// Tells the engine whether this replica is starting, leads, follows or is cut off, which decides whether it uses
@@ -229,9 +226,7 @@ impl State {
             FailbackRole::Isolated
         };
         commit.sites |= self.sites.set_starting(is_starting);
-        if self.engine.set_failback_role(role, now) {
-            self.compute(now, commit, |engine| engine.load(&[], Some(now)));
-        }
+        self.stage_and_compute(Staged::FailbackRole(role, now), now, commit);
     }
 
     pub(super) fn has_no_address(&self) -> bool {

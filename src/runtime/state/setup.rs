@@ -1,8 +1,8 @@
 //! Builds the first state from the settings, the state directory and the first event of each source.
 
-use std::sync::Arc;
+use std::{mem::take, sync::Arc};
 
-use mcdns_engine::{DeletionGuard, Engine, FailbackRole};
+use mcdns_engine::{DeletionGuard, Engine, FailbackRole, Input as EngineInput, Staged};
 use mcdns_model::{Observation, Timestamp, collections::SortedMap, hold::PublisherHolds, site::SiteOptions};
 use mcdns_serve::SnapshotStore;
 use mcdns_sites::Sites;
@@ -17,7 +17,6 @@ use crate::{
         saved_site_reports,
     },
     reports::Reports,
-    site_rounds,
     startup::Startup,
     status::SourceStatuses,
 };
@@ -54,24 +53,12 @@ pub struct Setup {
 }
 
 impl State {
-    /// Recovers the state directory, applies the first events and serves the result from `store`.
-    pub fn from_setup(setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
-        let Setup {
-            mut engine,
-            has_federation,
-            deletion_guard,
-            history,
-            mut state,
-            events,
-            overlay,
-            replicated,
-            expects_objects,
-            loses_pins,
-            renews_state,
-            site,
-        } = setup;
-        let syncs = events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
-        let is_new = !state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
+    /// Creates a state that has read nothing. It takes the settings out of `setup`.
+    pub(super) fn new(setup: &mut Setup, store: Arc<SnapshotStore>, now: Timestamp) -> Self {
+        let Setup { deletion_guard, history, replicated, expects_objects, loses_pins, renews_state, .. } = *setup;
+        let mut engine = take(&mut setup.engine);
+        let syncs = setup.events.iter().any(|event| event.status.as_ref().is_some_and(|status| status.sync.is_some()));
+        let is_new = !setup.state.as_ref().is_some_and(|(_, recovered)| recovered.has_federation());
         let defers = syncs && is_new;
         let deferred_options = defers.then(|| engine.options.clone());
         engine.options = withhold_zones(engine.options, defers);
@@ -81,11 +68,12 @@ impl State {
             catalog: Catalog::new(store, replicated),
             journal: Journal::new(history),
             sources: SourceStatuses::default(),
-            overlay,
+            overlay: setup.overlay.take(),
+            holder_role: None,
             role: Role { leads: false, may_publish: !replicated },
             follows: true,
             reports: Reports::default(),
-            sites: Sites::new(site),
+            sites: Sites::new(take(&mut setup.site)),
             awaits_servers: true,
             startup: if renews_state { Startup::new(now) } else { Startup::default() },
             is_new,
@@ -100,6 +88,7 @@ impl State {
             expects_objects,
             loses_pins,
             paused: false,
+            is_offline: false,
             review_at: Some(now),
             has_stale_findings: true,
             records: 0,
@@ -108,8 +97,15 @@ impl State {
         if defers {
             this.sites.config.await_host();
         }
-        this.engine.set_deletion_guard(deletion_guard);
-        this.engine.set_failback_role(FailbackRole::Starting, now);
+        this.engine.stage(Staged::DeletionGuard(deletion_guard));
+        this
+    }
+
+    /// Recovers the state directory, applies the first events and serves the result from `store`.
+    pub fn from_setup(mut setup: Setup, store: Arc<SnapshotStore>, now: Timestamp) -> (Self, Commit) {
+        let mut this = Self::new(&mut setup, store, now);
+        let Setup { has_federation, mut state, events, .. } = setup;
+        this.engine.stage(Staged::FailbackRole(FailbackRole::Starting, now));
         let mut commit = Commit { initial: true, ..Commit::default() };
         if let Some((state, recovered)) = &mut state {
             this.catalog.recover_from(state.clone(), recovered);
@@ -134,9 +130,8 @@ impl State {
             this.apply_event(event, now, &mut commit);
         }
         if has_federation {
-            this.substitute();
-            site_rounds::prepare_step(&mut this.sites, &mut this.engine, &mut first, now);
-            this.compute(now, &mut commit, |engine| engine.load(&first, Some(now)));
+            this.stage_reports(&mut first, now);
+            this.compute(EngineInput::from(&first), now, &mut commit);
         }
         this.advance(now, &mut commit);
         this.collect_traffic(now, &mut commit);
@@ -163,10 +158,10 @@ impl State {
             // Apply the other sites' saved reports in the same step as the local objects, so that a restart changes no
             // name.
             let changes = self.sites.resolve_recovered(&self.engine, now);
-            site_rounds::stage(&mut self.engine, changes);
+            self.engine.stage(Staged::Peers(changes));
         }
         if !objects.is_empty() {
-            self.compute(now, commit, |engine| engine.load(&objects, Some(now)));
+            self.compute(EngineInput::from(&objects), now, commit);
         }
     }
 }

@@ -1,14 +1,17 @@
 //! Connects the state machine with `mcdns_sites`: passes events to it, serves its results and saves its state.
 //!
 //! Each site shares its clusters and configuration in a *report*. A *round* is one merge of these reports, followed by
-//! one step of the engine. The *roster* is the list of linked sites. A *statement* is a keyed entry that a server
+//! one step of the engine. Rounds repeat, because the two depend on each other: the merge selects a Drain, the engine
+//! applies it, and only then can the merge advance its schedule.
+//!
+//! The *roster* is the list of linked sites. A *statement* is a keyed entry that a server
 //! shares in its report, such as a configuration object or a drain.
 
 use std::sync::Arc;
 
-use mcdns_engine::Engine;
+use mcdns_engine::{Input as EngineInput, Staged};
 use mcdns_model::{
-    Timestamp,
+    Observation, Timestamp,
     collections::SortedMap,
     report::{ListId, SiteReport},
     site::SiteRole,
@@ -16,13 +19,9 @@ use mcdns_model::{
 use mcdns_sites::{SiteEvent, Sites};
 
 use super::{Commit, State, report};
-use crate::site_rounds::{self, SitesAndEngine};
 
-impl SitesAndEngine for State {
-    fn sites_and_engine(&mut self) -> (&mut Sites, &Engine) {
-        (&mut self.sites, &self.engine)
-    }
-}
+/// The limit of rounds for one input, so that a bug cannot block the event loop. Three are normally enough.
+const MAX_ROUNDS: usize = 8;
 
 impl State {
     /// This replica's state of all linked sites.
@@ -82,24 +81,46 @@ impl State {
     /// Runs one round, which serves the changes at other sites, and those in the data that this replica takes from its
     /// own site's report.
     pub(super) fn resolve_sites(&mut self, now: Timestamp, commit: &mut Commit) {
-        let (is_substituted, mut observations) = (self.substitute(), Vec::new());
-        if site_rounds::prepare_step(&mut self.sites, &mut self.engine, &mut observations, now) || is_substituted {
-            self.compute(now, commit, |engine| engine.load(&observations, Some(now)));
+        let mut observations = Vec::new();
+        if self.stage_reports(&mut observations, now) || !observations.is_empty() {
+            self.compute(EngineInput::from(&observations), now, commit);
+        }
+    }
+
+    /// Stages what this site's report and the linked sites add to local `observations`, and replaces those with the
+    /// merged ones. Returns whether the staged data needs a step.
+    pub(super) fn stage_reports(&mut self, observations: &mut Vec<Observation>, now: Timestamp) -> bool {
+        let is_substituted = self.substitute();
+        let peers = self.sites.resolve(&self.engine, observations, now);
+        self.engine.stage(Staged::Peers(peers)) || is_substituted
+    }
+
+    /// Calls `run_round` until no work is left, or up to the limit. Work that remains is counted, gets a finding, and
+    /// continues with the next input. Returns true if that finding has appeared or ended.
+    fn repeat_rounds(&mut self, now: Timestamp, mut run_round: impl FnMut(&mut Self)) -> bool {
+        let leads = self.role.leads && self.role.may_publish;
+        let mut rounds = 0;
+        loop {
+            let has_converged = !self.sites.needs_round(&self.engine, leads, now);
+            if has_converged || rounds == MAX_ROUNDS {
+                return self.sites.record_convergence(has_converged);
+            }
+            run_round(self);
+            rounds += 1;
         }
     }
 
     /// Serves the dynamic records that have changed at any site.
     pub(super) fn resolve_records(&mut self, now: Timestamp, commit: &mut Commit) {
         for (apex, records) in self.sites.records.resolve(&self.sites.roster) {
-            self.compute(now, commit, |engine| engine.replace_dynamic_records(&apex, &records));
+            self.compute(EngineInput::DynamicRecords(apex, records), now, commit);
             self.schedule_review(now);
         }
     }
 
     /// Runs rounds until no work is left, then updates readiness, the saved roster and this site's statements.
     pub(super) fn settle_sites(&mut self, now: Timestamp, commit: &mut Commit) {
-        let leads = self.role.leads && self.role.may_publish;
-        if site_rounds::settle(self, leads, now, |state| state.resolve_sites(now, commit)) {
+        if self.repeat_rounds(now, |state| state.resolve_sites(now, commit)) {
             self.schedule_review(now);
         }
         let roster = &self.sites.roster;
@@ -135,5 +156,49 @@ impl State {
         commit.serials.retain(|(domain, due)| !status.publish_serial(engine, domain, *due));
         self.sites.failbacks.review(engine, &commit.traffic.failbacks);
         commit.statements.extend(self.sites.take_changed());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mcdns_model::{
+        check::Reason,
+        site::{Link, SiteOptions},
+    };
+    use mcdns_sites::operations::Event;
+
+    use super::*;
+    use crate::{Role, Setup};
+
+    const NOW: Timestamp = Timestamp(0);
+
+    #[test]
+    fn work_beyond_the_limit_is_counted_and_has_a_finding_until_it_is_done() {
+        let site = SiteOptions { name: "ohio".into(), ..SiteOptions::default() };
+        let (mut state, mut commit) = State::from_setup(Setup { site, ..Setup::default() }, Arc::default(), NOW);
+        state.sites.handle(SiteEvent::Links([("ohio".into(), Link::default())].into()));
+        state.role = Role { leads: true, may_publish: true };
+        state.resolve_sites(NOW, &mut commit);
+        state.settle_sites(NOW, &mut commit);
+        let add_work = |sites: &mut Sites| sites.handle(SiteEvent::Operations(Event::Publications(Vec::new())));
+        for (needed, count, has_finding, findings_change) in
+            [(MAX_ROUNDS, 0, false, false), (MAX_ROUNDS + 1, 1, true, true), (100, 2, true, false), (1, 2, false, true)]
+        {
+            let mut rounds = 0;
+            add_work(&mut state.sites);
+            let has_changed = state.repeat_rounds(NOW, |state| {
+                state.resolve_sites(NOW, &mut commit);
+                rounds += 1;
+                if rounds < needed {
+                    add_work(&mut state.sites);
+                }
+            });
+            assert_eq!(rounds, needed.min(MAX_ROUNDS));
+            assert_eq!((state.sites.unconverged_inputs(), has_changed), (count, findings_change));
+            assert_eq!(
+                state.sites.findings("").iter().any(|finding| finding.reason == Reason::SitesUnsettled),
+                has_finding
+            );
+        }
     }
 }

@@ -320,7 +320,10 @@ impl Simulation {
             rebuilt.remember(engine.memory());
             rebuilt.remember_traffic(engine.traffic().memory());
         }
-        rebuilt.apply(&objects.collect::<Vec<_>>(), &InventoryReport::default(), discovers.then_some(self.now));
+        rebuilt.step(
+            mcdns_engine::Input::Objects(&objects.collect::<Vec<_>>(), Some(&InventoryReport::default())),
+            discovers.then_some(self.now),
+        );
         rebuilt
     }
 
@@ -458,8 +461,8 @@ fn a_new_replica_serves_no_snapshot_without_the_held_names() {
     let (records, rest): (Vec<_>, Vec<_>) =
         all.iter().cloned().partition(|one| one.key.kind == ResourceKind::ServiceRecord);
     let mut leader = Engine::new(mcdns_engine::Setup::default());
-    leader.load(&all, None);
-    leader.load(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
+    leader.step(&all, None);
+    leader.step(&records.into_iter().map(|one| Observation { object: None, ..one }).collect::<Vec<_>>(), None);
 
     let event = |changes, synced| {
         let sync = Some(InitialSync { zones: synced, names: synced });

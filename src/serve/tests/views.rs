@@ -34,13 +34,13 @@ fn served(read: &[&str]) -> Snapshot {
     let mut networks = Vec::new();
     for (index, cluster) in (0..).zip(CLUSTERS) {
         let key = ObjectKey::host(ResourceKind::Cluster, &engine.facts().options().system_namespace, cluster);
-        engine.load(&[Observation::new(key, Resource::Cluster(Box::default()))], None);
+        engine.step(&[Observation::new(key, Resource::Cluster(Box::default()))], None);
         let ports = vec![ImportedPort { name: "http".into(), protocol: "TCP".into(), number: 80 }];
         let import = McsFact::ClusterSetIp { addresses: vec![[192, 0, 2, index].into()], ports };
         let key = ObjectKey::member(&cluster.into(), ResourceKind::ServiceImport, "shop", "web");
-        engine.load(&[Observation::new(key, Resource::Mcs(import.into()))], None);
+        engine.step(&[Observation::new(key, Resource::Mcs(import.into()))], None);
         if read.contains(&cluster) {
-            engine.load(&[Observation::imports_listed(&cluster.into())], None);
+            engine.step(&[Observation::imports_listed(&cluster.into())], None);
         }
         let cidr = format!("10.{index}.0.0/16").parse().expect("a network");
         networks.push(ClientNetwork { cidr, cluster: Some(cluster.into()), region: None, availability_zone: None });

@@ -182,7 +182,7 @@ fn engine_of_clusters(engine: &Engine, batch: &[Observation]) -> Engine {
     let kinds = [ResourceKind::Cluster, ResourceKind::Member, ResourceKind::Node];
     let observations: Vec<_> =
         batch.iter().filter(|observation| kinds.contains(&observation.key.kind)).cloned().collect();
-    clusters.load(&observations, None);
+    clusters.step(&observations, None);
     clusters
 }
 

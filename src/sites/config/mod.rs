@@ -27,7 +27,7 @@ mod tombstones;
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_engine::{Engine, ForeignFailovers, Update};
+use mcdns_engine::{Engine, ForeignFailovers, PeerInputs, Update};
 use mcdns_model::{
     Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     check::Finding,
@@ -49,7 +49,7 @@ use self::{
     object::{Decision, LocalChange, SharedObject, rules_key, rules_of},
     precedence::Precedence,
 };
-use crate::{EngineChanges, Roster};
+use crate::Roster;
 
 /// The copies of all configuration objects at all servers.
 #[derive(Debug, Default)]
@@ -192,10 +192,16 @@ impl SharedConfig {
         }
     }
 
-    /// Adds to `changes` the objects whose winning copy has changed with the links or reports, newly released holds,
-    /// and how the policies differ at other servers.
-    pub(crate) fn resolve(&mut self, roster: &Roster, engine: &Engine, now: Timestamp, changes: &mut EngineChanges) {
-        self.resolve_with(LinkState::of(roster), engine, now, changes);
+    /// Returns the objects whose winning copy has changed with the links or reports. Adds to `changes` the newly released
+    /// holds, and how the policies differ at other servers.
+    pub(crate) fn resolve(
+        &mut self,
+        roster: &Roster,
+        engine: &Engine,
+        now: Timestamp,
+        changes: &mut PeerInputs,
+    ) -> Vec<Observation> {
+        self.resolve_with(LinkState::of(roster), engine, now, changes)
     }
 
     /// Records the results of the deletion guard: released holds, and the original creation times of restored objects.
@@ -288,15 +294,21 @@ impl SharedConfig {
         })
     }
 
-    fn resolve_with(&mut self, links: LinkState, engine: &Engine, now: Timestamp, changes: &mut EngineChanges) {
+    fn resolve_with(
+        &mut self,
+        links: LinkState,
+        engine: &Engine,
+        now: Timestamp,
+        changes: &mut PeerInputs,
+    ) -> Vec<Observation> {
         changes.releases.append(&mut self.new_releases);
         let mut observations = Vec::new();
         self.merge(links, engine, &mut observations, now);
-        changes.observations.extend(observations);
         if !self.awaits_host {
             changes.failovers = Some(self.failovers.clone());
             self.has_new_failovers = false;
         }
+        observations
     }
 
     /// Merges the objects in `observations` and in `dirty`, and puts their winning copies into `observations`.

@@ -8,7 +8,7 @@ mod selection;
 
 use std::collections::BTreeMap;
 
-use mcdns_engine::{Options, Setup};
+use mcdns_engine::{Input, Options, PeerInputs, Setup, Staged};
 use mcdns_model::{
     DomainFact, DomainRules, IngressRecordFact, InvalidRule, Origin, RecordId, Restored, check::Reason,
     site::config::SiteCopy,
@@ -80,19 +80,17 @@ impl Server {
     }
 
     fn step(&mut self, observations: &[Observation]) {
-        let update = self.engine.load(observations, None);
+        let update = self.engine.step(observations, None);
         self.config.review(&self.engine, &update);
         self.saved.extend(update.accepted.into_iter().map(|observation| (observation.key.clone(), observation)));
     }
 
     fn resolve(&mut self) {
-        let mut changes = EngineChanges::default();
-        self.config.resolve_with(self.links.clone(), &self.engine, Timestamp(self.clock), &mut changes);
-        self.engine.adopt_releases(changes.releases);
-        if let Some(failovers) = changes.failovers {
-            self.engine.set_foreign_failovers(failovers);
-        }
-        self.step(&changes.observations);
+        let mut changes = PeerInputs::default();
+        let observations =
+            self.config.resolve_with(self.links.clone(), &self.engine, Timestamp(self.clock), &mut changes);
+        self.engine.stage(Staged::Peers(changes));
+        self.step(&observations);
     }
 
     fn observe(&mut self, mut observations: Vec<Observation>) {
@@ -534,7 +532,7 @@ fn a_mass_deletion_is_held_and_one_release_applies_at_all_sites() {
     settle(&mut servers, &ALL);
     assert_eq!(servers.each_ref().map(|server| server.engine.inspect().record_ids().count()), [10; 3]);
     let checksum = servers[2].engine.guard().holds()[0].checksum.clone();
-    servers[2].engine.release(&checksum, None).unwrap();
+    servers[2].engine.step(Input::Release(&checksum), None);
     settle(&mut servers, &ALL);
     assert_eq!(servers.each_ref().map(|server| server.engine.inspect().record_ids().count()), [0; 3]);
 }

@@ -133,6 +133,10 @@ pub(super) fn select_clusters(
             }
         }
     }
+    debug_assert!(
+        own.keys().all(|name| remote.displaced.contains(name) || !remote.clusters.contains_key(name)),
+        "each cluster has the data of one site"
+    );
     (remote, findings)
 }
 

@@ -14,7 +14,7 @@
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use mcdns_engine::{Engine, Update};
+use mcdns_engine::{Engine, PeerDeletions, PeerInputs, Update};
 use mcdns_model::{
     ObjectKey,
     collections::{CollectBTree as _, SortedMap, SortedSet},
@@ -25,7 +25,7 @@ use mcdns_model::{
 };
 
 use super::hash;
-use crate::{EngineChanges, PeerDeletions, Roster};
+use crate::Roster;
 
 /// The limit of copies in one list, so that the list fits into one SiteReport object. Each server's own guard decides
 /// about unlisted copies.
@@ -132,7 +132,7 @@ impl ConfigDeletions {
     }
 
     /// Adds the other servers' decisions about pending deletions to `changes`.
-    pub(super) fn resolve(&mut self, roster: &Roster, engine: &Engine, changes: &mut EngineChanges) {
+    pub(super) fn resolve(&mut self, roster: &Roster, engine: &Engine, changes: &mut PeerInputs) {
         if !take(&mut self.is_due) && self.peers_settling.is_empty() {
             return;
         }

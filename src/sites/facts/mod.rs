@@ -35,7 +35,7 @@ use std::{
     sync::Arc,
 };
 
-use mcdns_engine::{Engine, OwnReading, Remote, RemoteEntry, Update};
+use mcdns_engine::{Engine, OwnReading, PeerInputs, Remote, RemoteChanges, RemoteEntry, Update};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Scope, Timestamp,
     check::{Finding, Reason},
@@ -53,7 +53,7 @@ use mcdns_model::{
 pub(crate) use self::admission::near_limit;
 pub use self::{admission::admit, name_servers::own_name_servers};
 use self::{claim_ages::ClaimAges, config_deletions::ConfigDeletions, entries::SiteEntries};
-use crate::{EngineChanges, RemoteChanges, Roster, digests::stable_hash};
+use crate::{Roster, digests::stable_hash};
 
 /// The clusters and entries that this server has from the reports of other sites.
 #[derive(Debug, Default)]
@@ -110,7 +110,7 @@ impl Facts {
     }
 
     /// Applies the newest reports, and adds the resulting clusters, entries and deletions to `changes`.
-    pub(crate) fn resolve(&mut self, roster: &Roster, engine: &Engine, now: Timestamp, changes: &mut EngineChanges) {
+    pub(crate) fn resolve(&mut self, roster: &Roster, engine: &Engine, now: Timestamp, changes: &mut PeerInputs) {
         self.is_dirty = false;
         self.config_deletions.resolve(roster, engine, changes);
         let is_server = roster.is_server();
@@ -245,7 +245,7 @@ impl Facts {
         &mut self,
         roster: &Roster,
         engine: &Engine,
-        pending: &EngineChanges,
+        pending: &PeerInputs,
         now: Timestamp,
     ) -> BTreeSet<ObjectKey> {
         for (site, peer) in roster.peers() {

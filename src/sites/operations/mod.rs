@@ -24,7 +24,7 @@ mod schedules;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use mcdns_engine::{DrainCheckpoint, Engine};
+use mcdns_engine::{DrainCheckpoint, DrainSchedules, Engine, PeerInputs};
 use mcdns_model::{
     ClusterName, ObjectKey, ResourceKind, Timestamp,
     collections::{SortedMap, SortedSet},
@@ -36,7 +36,7 @@ use mcdns_model::{
 
 pub use self::annotations::{CordonEdits, Evidence, Sightings};
 use self::{annotations::CordonAnnotations, drain_deletions::DrainDeletions};
-use crate::{DrainSchedules, EngineChanges, Roster, config::SharedConfig};
+use crate::{Roster, config::SharedConfig};
 
 /// An input from this site.
 #[derive(Debug, Clone)]
@@ -194,7 +194,7 @@ impl Operations {
         roster: &Roster,
         config: &SharedConfig,
         engine: &Engine,
-        changes: &mut EngineChanges,
+        changes: &mut PeerInputs,
     ) {
         let context = SiteContext::of(roster, config, &engine.facts().options().system_namespace);
         if std::mem::take(&mut self.is_dirty) || context != self.context {

@@ -291,7 +291,7 @@ mod tests {
         let [note] = &read.findings[..] else { panic!("{:?}", read.findings) };
         assert!(note.severity == Severity::Info && note.message.contains("list Drain objects"), "{note:?}");
         let mut engine = Engine::new(Setup { options, ..Setup::default() });
-        engine.load(&read.observations, None);
+        engine.step(&read.observations, None);
         let report = engine.inspect().report_policy(&NamespacedName::new("a", "web")).expect("a policy");
         let view = &report.status.records[0].view;
         assert_eq!((view.addresses.len(), &view.active_pools), (2, &["us".into()].into()));

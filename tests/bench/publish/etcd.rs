@@ -54,7 +54,7 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
     let federation = Federation::new(SHAPE)?;
     let mut engine = Engine::new(Setup::default());
     let observations: Vec<_> = federation.observations().collect();
-    engine.load(&observations, None);
+    engine.step(&observations, None);
     let engine = Arc::new(Mutex::new(engine));
     let asked = engine.clone();
     let with: WithEngine = Arc::new(move |ask| {
@@ -91,7 +91,7 @@ pub(super) async fn change(report: &mut Report) -> anyhow::Result<()> {
         let began = Instant::now();
         {
             let mut engine = engine.lock().map_err(|_| anyhow!("the engine has failed"))?;
-            let update = engine.load(&[federation.slice(record, 0, ready)], None);
+            let update = engine.step(&[federation.slice(record, 0, ready)], None);
             ensure!(!update.patch.is_empty(), "change {change} changes nothing");
             publishing.note_update(&engine, &update);
         }

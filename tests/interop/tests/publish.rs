@@ -73,7 +73,7 @@ impl Program {
     async fn start(federation: &Federation, etcd: &Etcd) -> Self {
         let mut engine = Engine::new(Setup::default());
         let observations: Vec<_> = federation.observations().map(dual_stack).collect();
-        let update = engine.load(&observations, None);
+        let update = engine.step(&observations, None);
         assert!(update.refused.is_empty(), "{:?}", update.refused);
         let store = Arc::new(SnapshotStore::new(engine.default_view().snapshot().clone()));
         let listener = Listener::plain(SocketAddr::from(([127, 0, 0, 1], 0)));

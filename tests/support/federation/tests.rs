@@ -47,7 +47,7 @@ fn a_record_has_a_name_for_each_of_its_regions_and_availability_zones() {
     let federation = small();
     let mut engine = Engine::new(Setup::default());
     let observations: Vec<_> = federation.observations().collect();
-    assert_eq!(engine.load(&observations, None).refused, []);
+    assert_eq!(engine.step(&observations, None).refused, []);
     let name = federation.global_name(7).parse().expect("it is a name");
     let zone =
         engine.default_view().snapshot().zone(&APEX.parse().expect("the apex is a name")).expect("the zone is served");
@@ -65,10 +65,10 @@ fn only_losing_the_last_ready_endpoint_changes_answers() {
     let federation = small();
     let mut engine = Engine::new(Setup::default());
     let observations: Vec<_> = federation.observations().collect();
-    assert_eq!(engine.load(&observations, None).refused, []);
-    let one_left = engine.load(&[federation.slice(3, 1, 1)], None);
+    assert_eq!(engine.step(&observations, None).refused, []);
+    let one_left = engine.step(&[federation.slice(3, 1, 1)], None);
     assert!(one_left.patch.is_empty(), "one ready endpoint is enough");
-    let none_left = engine.load(&[federation.slice(3, 1, 0)], None);
+    let none_left = engine.step(&[federation.slice(3, 1, 0)], None);
     assert!(!none_left.patch.is_empty(), "a cluster without ready endpoints has no targets");
 }
 

@@ -9,12 +9,12 @@ use std::{
 };
 
 use mcdns_dns::OwnerName;
-use mcdns_engine::{EmptyLevels, Engine, Update, WorkloadState};
+use mcdns_engine::{EmptyLevels, Engine, Input, Update, WorkloadState};
 use mcdns_model::{
     Timestamp,
     check::{Finding, Severity},
     discovery::{DiscoveryOptions, SourceKind},
-    traffic::{AddressVerdict, Drain, ProbeResult},
+    traffic::{AddressVerdict, Drain, ProbeFlags, ProbeResult},
 };
 use mcdns_plan::to_text;
 use mcdns_publish::{EngineSource, Scope};
@@ -231,7 +231,7 @@ impl World {
         let now = Some(self.now);
         let mut observations = self.server.hosts.load().expect("readable").observations;
         observations.extend(self.server.directory.load().expect("readable").observations);
-        self.server.update(|engine| engine.load(&observations, now));
+        self.server.update(|engine| engine.step(&observations, now));
         let failing = self.failing();
         self.server.update(|engine| {
             let result = |address: String| {
@@ -243,13 +243,13 @@ impl World {
             };
             let probes =
                 engine.traffic().probe_results().map(|(probe, _)| (probe.clone(), result(probe.address.to_string())));
-            engine.apply_probes(probes.collect(), &BTreeSet::new(), now)
+            engine.step(Input::Probes(probes.collect(), ProbeFlags::default()), now)
         });
         for ((cluster, _), state) in CLUSTERS.into_iter().zip(self.clusters) {
             // A high TTL needs no time to be lowered.
             let drain =
                 state.is_drained.then(|| Drain { over: Duration::ZERO, ttl: 3600, ..Drain::new(cluster.into()) });
-            self.server.update(|engine| engine.set_local_drain(&cluster.into(), drain, now));
+            self.server.update(|engine| engine.step(Input::Drain(cluster.into(), drain), now));
         }
         self.publish().await;
     }

@@ -22,7 +22,7 @@ pub(super) fn print(first: SourceEvent, contexts: &Contexts, settings: &Settings
     let mut engine = Engine::new(settings.engine_setup(Options::default()));
     for change in first.changes {
         if let Change::Objects(observations, _) = change {
-            engine.load(&observations, None);
+            engine.step(&observations, None);
         }
     }
     let zones = group(hosts(&engine));

@@ -1,7 +1,7 @@
 //! Tests that a Domain's rules about which namespace may use which DNS name apply to discovered names.
 
 use builders::files::Files;
-use mcdns_engine::DeletionGuard;
+use mcdns_engine::{DeletionGuard, Staged};
 use mcdns_model::discovery::SourceKind;
 
 const OWN: &str = "a.shop.example.com";
@@ -12,7 +12,7 @@ const RULES: &str = "namespaceRules: [{namespace: '*', names: ['*.{namespace}.ex
 /// Creates an Ingress in the namespace `shop` with the three host names above. The deletion guard is off.
 fn files() -> Files {
     let mut files = Files::new(&[SourceKind::Labels]);
-    files.engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() });
+    files.engine.stage(Staged::DeletionGuard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() }));
     let ingress = format!(
         "{{apiVersion: networking.k8s.io/v1, kind: Ingress,
           metadata: {{name: web, namespace: shop, labels: {{mcdns.io/publish: 'true'}}}},
@@ -80,7 +80,7 @@ fn a_mistake_keeps_the_last_valid_rules_and_never_opens_the_zone() {
 #[test]
 fn a_held_domain_keeps_its_rules() {
     let mut files = files();
-    files.engine.set_deletion_guard(DeletionGuard { min_objects: 1, ..DeletionGuard::default() });
+    files.engine.stage(Staged::DeletionGuard(DeletionGuard { min_objects: 1, ..DeletionGuard::default() }));
     served(&mut files, RULES);
     files.remove("host/domain.yaml");
     files.wait(60);

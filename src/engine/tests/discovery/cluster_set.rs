@@ -3,6 +3,7 @@
 
 use builders::files::Files;
 use mcdns_dns::{OwnerName, display_rdata};
+use mcdns_engine::Input;
 use mcdns_model::discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind};
 use mcdns_zone::{
     Negative, Outcome, QueryName,
@@ -70,7 +71,7 @@ fn set_ready(files: &mut Files, cluster: &str, status: &str) {
 }
 
 fn cordon(files: &mut Files, cluster: &str, is_cordoned: bool) {
-    files.engine.request_cordon(&cluster.into(), is_cordoned, Some(files.now));
+    files.engine.step(Input::Cordon(cluster.into(), is_cordoned), Some(files.now));
 }
 
 /// Answers `NAME TYPE` for a client. The zone is left out of the name and of the data.
@@ -379,7 +380,7 @@ proptest! {
         }
         let mut fresh = ohio();
         last.iter().rev().for_each(|(path, text)| fresh.put(path, text));
-        let update = fresh.engine.replace_options(fresh.engine.facts().options().clone(), None);
+        let update = fresh.engine.step(Input::Options(fresh.engine.facts().options().clone()), None);
         prop_assert!(update.changes.is_empty());
         for owner in ["svc", "db.shop.svc", "_pg._tcp.db.shop.svc", "db-0.c1.db.shop.svc", "db-1.c1.db.shop.svc"] {
             for (client, record_type) in [(OUTSIDE, "A"), (OUTSIDE, "SRV"), (PARIS, "A"), (PARIS, "SRV")] {

@@ -1,6 +1,7 @@
 //! Tests the deletion guard for objects that names depend on, such as Gateways, Nodes and policies.
 
 use builders::files::Files;
+use mcdns_engine::Input;
 use mcdns_model::discovery::SourceKind;
 
 use super::annotations::node;
@@ -90,6 +91,6 @@ fn a_policy_stays_with_the_held_domain_of_its_discovered_names() {
     files.wait(3600);
     assert_eq!(files.addresses(HOST), ["192.0.2.2"]);
     let checksum = files.engine.guard().holds()[0].checksum.clone();
-    files.engine.release(&checksum, None);
+    files.engine.step(Input::Release(&checksum), None);
     assert_eq!(files.engine.traffic().policy_names().count(), 0);
 }

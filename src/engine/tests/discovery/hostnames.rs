@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use builders::files::{Files, slice};
+use mcdns_engine::Staged;
 use mcdns_model::{
     NamespacedName, ResourceKind, Scope, WorkloadKind, WorkloadRef,
     check::{Reason, Severity},
@@ -123,7 +124,7 @@ fn from_report(mut reader: Files) -> Files {
     let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredService };
     let lists = ["ohio", "paris"].map(list).into();
     let mut files = Files::new(&[SourceKind::Labels]);
-    files.engine.substitute(Substitution { report, lists, ..Substitution::default() });
+    files.engine.stage(Staged::Substitution(Substitution { report, lists, ..Substitution::default() }));
     files.wait(0);
     files
 }

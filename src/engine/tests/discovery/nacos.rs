@@ -20,7 +20,7 @@ fn report(files: &mut Files, name: &str, instances: Option<Vec<NacosInstance>>) 
     let fact = NacosFact::new("public", "DEFAULT_GROUP", name, instances.unwrap_or_default());
     let key = ObjectKey::host(ResourceKind::NacosService, "shop", &fact.id);
     let object = exists.then(|| Object::new(Resource::Nacos(fact.into())).into());
-    files.engine.load(&[Observation { key, object }], Some(files.now));
+    files.engine.step(&[Observation { key, object }], Some(files.now));
 }
 
 #[test]

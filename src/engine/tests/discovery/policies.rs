@@ -2,7 +2,7 @@
 
 use builders::files::{Files, slice};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Scenario, SimulatedOutcome, Simulator};
+use mcdns_engine::{Input, Scenario, SimulatedOutcome, Simulator};
 use mcdns_model::{
     NamespacedName, WorkloadKind, WorkloadRef,
     discovery::{DiscoveryOptions, SourceKind},
@@ -223,7 +223,7 @@ fn a_missing_name_has_a_reason() {
     );
     files.wait(1);
     let checksum = files.engine.guard().holds().remove(0).checksum;
-    files.engine.release(&checksum, None).expect("a hold");
+    files.engine.step(Input::Release(&checksum), None);
     assert_has(&explain(&files, "example.org"), &["has no address yet", "no enabled source selects it"]);
     assert_has(&explain(&files, "web.shop.galactic.svc.example.org"), &["set sources.discovery.domain"]);
 

@@ -2,6 +2,7 @@
 //! forwards to the application.
 
 use builders::files::{Files, slice};
+use mcdns_engine::Staged;
 use mcdns_model::{
     ResourceKind, Scope,
     report::{ListId, Shard, SiteReport, Substitution},
@@ -160,11 +161,11 @@ fn a_chain_is_joined_from_a_report() {
     let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
     let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredIngress };
     let mut files = federation(PROXY, &[]);
-    files.engine.substitute(Substitution {
+    files.engine.stage(Staged::Substitution(Substitution {
         report,
         lists: ["ohio", "paris"].map(list).into(),
         ..Substitution::default()
-    });
+    }));
     files.wait(0);
     assert_eq!(octets(&files), "2");
 }

@@ -1,16 +1,16 @@
 //! Tests the provider annotations of external-dns: record sets, and targets that stay names.
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use builders::files::{Files, answers, slice};
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_engine::{NameAnnotations, Scenario, ServedView, SimulatedOutcome, Simulator, WorkloadState};
+use mcdns_engine::{Input, NameAnnotations, Scenario, ServedView, SimulatedOutcome, Simulator, Staged, WorkloadState};
 use mcdns_model::{
     ResourceKind, Scope,
     check::{Reason, Severity},
     discovery::{Annotated, SourceKind},
     report::{Entry, ListId, Shard, SiteReport, Substitution},
-    traffic::{AddressVerdict, ProbeResult},
+    traffic::{AddressVerdict, ProbeFlags, ProbeResult},
 };
 use mcdns_plan::WantedName;
 use rstest::rstest;
@@ -381,7 +381,7 @@ fn a_policy_that_does_not_steer_gives_the_sets_its_check(#[values("web", "canary
         };
         let probes = files.engine.traffic().probe_results();
         let results = probes.map(|(probe, _)| (probe.clone(), ProbeResult::new(verdict(probe.address)))).collect();
-        files.engine.apply_probes(results, &BTreeSet::new(), Some(files.now));
+        files.engine.step(Input::Probes(results, ProbeFlags::default()), Some(files.now));
         (sets(&files), answers(&files, HOST, 1))
     };
     assert_eq!(fail(""), ("a=1:1 c=0:3".into(), "1".into()));
@@ -464,11 +464,11 @@ fn the_annotations_apply_only_if_every_report_has_them(#[values(true, false)] is
     let report = SiteReport { shards: vec![shard.into()], ..SiteReport::default() }.into();
     let list = |name: &str| ListId { scope: Scope::Member(name.into()), kind: ResourceKind::DiscoveredService };
     let mut files = Files::new(SOURCES);
-    files.engine.substitute(Substitution {
+    files.engine.stage(Staged::Substitution(Substitution {
         report,
         lists: ["ohio", "paris"].map(list).into(),
         ..Substitution::default()
-    });
+    }));
     files.wait(0);
     assert_eq!(sets(&files), if is_reported { "a=1:1 b=0:2" } else { "" });
     assert_eq!(problems(&files).contains(&(Reason::RoutingUnreported, Severity::Warning)), !is_reported);

@@ -2,6 +2,7 @@
 
 use builders::files::{Files, slice};
 use mcdns_dns::OwnerName;
+use mcdns_engine::Staged;
 use mcdns_model::discovery::{DiscoveryOptions, SourceKind};
 
 const GLOBAL: &str = "web.shop.galactic.svc.example.com";
@@ -63,7 +64,7 @@ fn the_old_names_of_a_service_end_with_the_old_domain() {
 fn a_service_gets_its_names_from_a_namespace_that_came_first() {
     for name in [GLOBAL, REGIONAL] {
         let mut files = Files::new(&[SourceKind::Labels]);
-        files.engine.set_holder_role(mcdns_engine::HolderRole::Leader);
+        files.engine.stage(Staged::HolderRole(mcdns_engine::HolderRole::Leader));
         put_ingress(&mut files, name);
         assert_eq!(files.addresses(name), BLOG);
         put_service(&mut files);

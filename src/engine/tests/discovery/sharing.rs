@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use builders::files::{Files, answers, slice};
 use mcdns_dns::{OwnerName, display_rdata};
-use mcdns_engine::HolderRole;
+use mcdns_engine::{HolderRole, Input, Staged};
 use mcdns_model::{
     ResourceKind, Scope,
     discovery::SourceKind,
@@ -341,7 +341,7 @@ fn an_acme_solver_has_a_host_only_while_nothing_else_asks_for_it(
     #[values(true, false)] is_labelled: bool,
 ) {
     let mut shared = SharedHost::new(kind);
-    shared.files.engine.set_holder_role(HolderRole::Leader);
+    shared.files.engine.stage(Staged::HolderRole(HolderRole::Leader));
     let name = format!("{namespace}/solver");
     shared.pods(&name, [1, 0]);
     let mut solver = shared.object("ohio", &name, 1, "edge", Some("solver"));
@@ -423,7 +423,7 @@ fn the_dnsendpoint_of_a_former_owner_follows_the_host_while_a_list_is_unknown() 
         engine.default_view().endpoints_of(&engine.inspect().records_written_to(name)[0]).expect("a record");
     published[0].targets.push("192.0.2.3".to_owned());
     let unknown = [ListId { scope: Scope::Member("paris".into()), kind: ResourceKind::GrpcRoute }].into();
-    engine.substitute(Substitution { unknown, ..Substitution::default() });
+    engine.stage(Staged::Substitution(Substitution { unknown, ..Substitution::default() }));
     shared.policy("shop/web", "");
     shared.pods("shop/web", [0, 1]);
     assert!(shared.files.engine.default_view().amends_endpoint(name));
@@ -480,7 +480,7 @@ proptest! {
             change(&mut rebuilt, key, value);
         }
         let Files { engine, now, .. } = &mut rebuilt.files;
-        engine.replace_options(engine.facts().options().clone(), Some(*now));
+        engine.step(Input::Options(engine.facts().options().clone()), Some(*now));
         prop_assert_eq!(incremental.files.addresses(HOST), rebuilt.files.addresses(HOST));
         prop_assert_eq!(incremental.files.findings(), rebuilt.files.findings());
     }

@@ -1,16 +1,16 @@
 //! Tests discovered names in the split-horizon views `internal` and `public`. A name is *unsettled* while its addresses
 //! are unknown, for example because a load balancer's host name is not resolved yet.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use builders::files::{Files, slice};
 use mcdns_dns::{OwnerName, display_rdata};
-use mcdns_engine::{NameServer, Options, ZoneOptions};
+use mcdns_engine::{Input, NameServer, Options, ZoneOptions};
 use mcdns_model::{
     HostAddressesFact, NamespacedName, Object, Observation, RecordId, RecordKind, Resource, ResourceKind, Scope,
     discovery::{ClusterSetOptions, DiscoveryOptions, SourceKind},
     steering::Target,
-    traffic::{AddressVerdict, ProbeResult},
+    traffic::{AddressVerdict, ProbeFlags, ProbeResult},
     view::View,
 };
 use proptest::prelude::*;
@@ -83,7 +83,7 @@ pub(super) fn resolve(files: &mut Files, host: &str, addresses: &[&str]) {
     let addresses = addresses.iter().map(|one| one.parse().expect("an address")).collect();
     let object = Some(Arc::new(Object::new(Resource::HostAddresses(HostAddressesFact { addresses, ttl: None }))));
     let key = ResourceKind::HostAddresses.key(Scope::World, &NamespacedName::new("", host));
-    files.engine.load(&[Observation { key, object }], Some(files.now));
+    files.engine.step(&[Observation { key, object }], Some(files.now));
 }
 
 /// The records at a name in each view.
@@ -184,7 +184,7 @@ fn each_view_fails_over_and_back_by_itself() {
             let fails = probe.address.to_string() == failing;
             (probe.clone(), ProbeResult::new(if fails { AddressVerdict::Failing } else { AddressVerdict::Passing }))
         });
-        files.engine.apply_probes(results.collect(), &BTreeSet::new(), Some(files.now));
+        files.engine.step(Input::Probes(results.collect(), ProbeFlags::default()), Some(files.now));
     };
     fail(&mut files, "");
     fail(&mut files, "192.0.2.1");
@@ -273,7 +273,7 @@ fn a_view_lists_its_own_name_servers_or_else_all() {
             addresses: vec![address.parse().expect("an address")],
         });
         let zones = vec![ZoneOptions { name_servers: servers.into(), ..ZoneOptions::new(owner("example.com")) }];
-        files.engine.replace_options(Options { zones, ..Options::default() }, Some(files.now));
+        files.engine.step(Input::Options(Options { zones, ..Options::default() }), Some(files.now));
         let served = VIEWS.map(|view| {
             let snapshot = files.engine.in_view(Some(view)).expect("a view").snapshot();
             snapshot.authoritative(&owner("example.com")).expect("a zone").rrsets_at(&owner("b.example.com")).is_empty()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use builders::{dns_endpoint, domain, domain_for};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{HolderRole, Remote};
+use mcdns_engine::{HolderRole, PeerInputs, Remote, RemoteChanges, Staged};
 use mcdns_model::{Object, Observation, Resource, Timestamp, view::parse_annotation};
 use rstest::rstest;
 
@@ -19,7 +19,7 @@ const START: Timestamp = Timestamp(1_800_000_000_000);
 fn started(views: &[&str], objects: Vec<Observation>) -> Federation {
     let mut server = Federation { now: Some(START), ..unstarted(views) };
     server.load(with_base(objects));
-    server.engine.set_holder_role(HolderRole::Leader);
+    server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     server
 }
 
@@ -60,7 +60,13 @@ fn hints(server: &Federation) -> String {
 }
 
 fn receive_report(server: &mut Federation, other: &Federation) {
-    server.engine.set_remote(Remote { names: vec![other.engine.name_memory().clone()], ..Remote::default() }, []);
+    server.engine.stage(Staged::Peers(PeerInputs {
+        remote: Some(RemoteChanges {
+            state: Remote { names: vec![other.engine.name_memory().clone()], ..Remote::default() },
+            entries: Vec::new(),
+        }),
+        ..PeerInputs::default()
+    }));
     server.load(Vec::new());
 }
 
@@ -114,7 +120,7 @@ fn the_interim_namespace_earns_no_right() {
 #[test]
 fn a_namespace_that_is_not_admitted_gets_nothing_back() {
     let mut server = pruned();
-    server.engine.set_deletion_guard(generators::no_guard());
+    server.engine.stage(Staged::DeletionGuard(generators::no_guard()));
     server.load(vec![domain_for("team2")]);
     assert_eq!(ttl(&server), 60);
     server.load([vec![domain("galactic", "example.com")], claim(Service, 1, 0)].concat());
@@ -128,11 +134,13 @@ fn the_right_reaches_a_server_that_missed_the_prune(#[values("memory", "leader",
         "memory" => {
             server.engine.remember(serde_json::from_value(serde_json::json!(first.engine.memory())).expect("JSON"));
         }
-        "leader" => server.engine.adopt_holds_with_next_batch(stored(&first)),
+        "leader" => {
+            server.engine.stage(Staged::Holds(stored(&first)));
+        }
         _ => receive_report(&mut server, &first),
     }
     server.load(with_base(claim(Service, 2, 10)));
-    server.engine.set_holder_role(HolderRole::Follower);
+    server.engine.stage(Staged::HolderRole(HolderRole::Follower));
     assert_eq!(ttl(&server), 30);
     server.load(claim(Service, 1, 30));
     assert_eq!(owner(&server), Some(1));
@@ -141,9 +149,9 @@ fn the_right_reaches_a_server_that_missed_the_prune(#[values("memory", "leader",
 #[test]
 fn a_server_that_was_down_during_the_prune_starts_the_hour_itself() {
     let mut server = Federation { now: Some(START), ..unstarted(&[]) };
-    server.engine.adopt_holds_with_next_batch(stored(&contested(Service, Service)));
+    server.engine.stage(Staged::Holds(stored(&contested(Service, Service))));
     server.load(with_base(claim(Service, 2, 10)));
-    server.engine.set_holder_role(HolderRole::Leader);
+    server.engine.stage(Staged::HolderRole(HolderRole::Leader));
     wait(&mut server, 1);
     server.load(claim(Service, 1, 30));
     assert_eq!(owner(&server), Some(1));
@@ -221,7 +229,7 @@ fn an_invalid_object_keeps_its_name(#[case] kind: Kind, #[case] invalid: Vec<Obs
     assert!(hints(&server).contains("keeps www.example.com for its namespace, but has an error"), "{}", hints(&server));
 
     let mut restarted = Federation { now: Some(START), ..unstarted(&[]) };
-    restarted.engine.adopt_holds_with_next_batch(stored(&server));
+    restarted.engine.stage(Staged::Holds(stored(&server)));
     restarted.load(with_base([invalid.clone(), claim(Service, 2, 10)].concat()));
     assert_eq!(owner(&restarted), None);
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use builders::{cluster_at, domain, items, member};
-use mcdns_engine::{Engine, Setup};
+use mcdns_engine::{Engine, Input, Setup, Staged};
 use mcdns_model::{
     ConditionStatus, InventoryReport, NamespacedName, Observation, Resource, ResourceKind, Scope, Timestamp,
     discovery::{DiscoveryOptions, ServiceFact, SliceFact, SourceKind},
@@ -65,7 +65,7 @@ fn held(federation: &Federation) -> Vec<String> {
 
 fn release(federation: &mut Federation) {
     let checksum = federation.engine.guard().holds()[0].checksum.clone();
-    federation.engine.release(&checksum, federation.now).expect("a hold");
+    federation.engine.step(Input::Release(&checksum), federation.now);
 }
 
 #[rstest]
@@ -113,15 +113,17 @@ fn a_domain_and_a_cluster_are_held_for_discovered_names(#[values(0, 1)] lost: us
     let mut federation = federation();
     let served = federation.served();
     let unwatched = (lost == 1).then(|| "c1".into()).into_iter().collect();
-    federation.engine.apply(
-        &all_gone(&domain_and_cluster()[lost..=lost]),
-        &InventoryReport { unwatched, ..InventoryReport::default() },
+    federation.engine.step(
+        Input::Objects(
+            &all_gone(&domain_and_cluster()[lost..=lost]),
+            Some(&InventoryReport { unwatched, ..InventoryReport::default() }),
+        ),
         federation.now,
     );
     assert_eq!((held(&federation).len(), federation.served()), (1, served.clone()));
 
     let mut replica = empty();
-    replica.engine.adopt_holds_with_next_batch(federation.engine.inspect().shared_holds().for_server(false));
+    replica.engine.stage(Staged::Holds(federation.engine.inspect().shared_holds().for_server(false)));
     replica.load(if lost == 0 { objects().split_off(1) } else { domain_and_cluster()[..1].to_vec() });
     assert_eq!((replica.engine.guard().holds(), replica.served()), (federation.engine.guard().holds(), served));
 
@@ -144,12 +146,14 @@ fn holds_survive_a_restart_and_reach_a_new_replica() {
     new.load(domain_and_cluster());
     let shared = first.engine.inspect().shared_holds();
     assert_eq!(shared.clone().for_server(true).checksums().count(), 0);
-    new.engine.adopt_shared_holds(serde_json::from_value(serde_json::json!(shared)).unwrap(), new.now);
+    new.engine.stage(Staged::Holds(serde_json::from_value(serde_json::json!(shared)).unwrap()));
+    new.engine.step(Input::Tick, new.now);
     for replica in [&restarted, &new] {
         assert_eq!((replica.engine.guard().holds(), replica.served()), (first.engine.guard().holds(), first.served()));
     }
 
     release(&mut new);
-    first.engine.adopt_shared_holds(new.engine.inspect().shared_holds(), first.now);
+    first.engine.stage(Staged::Holds(new.engine.inspect().shared_holds()));
+    first.engine.step(Input::Tick, first.now);
     assert_eq!((held(&first).len(), first.served().len()), (0, 0));
 }

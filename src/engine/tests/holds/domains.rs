@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use builders::{SYSTEM, dns_endpoint, domain, domain_for, gone, host_object, service};
-use mcdns_engine::{Scenario, Simulator};
+use mcdns_engine::{Input, Scenario, Simulator, Staged};
 use mcdns_model::{
     DomainFact, DomainRules, NamespaceRule, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact,
 };
@@ -46,7 +46,7 @@ fn outputs(federation: &Federation) -> BTreeSet<String> {
 fn a_mistake_keeps_all_names_until_it_is_undone_or_released(#[case] mistake: Observation) {
     let (mut federation, mut unguarded) = (small(), small());
     let before = outputs(&federation);
-    unguarded.engine.set_deletion_guard(no_guard());
+    unguarded.engine.stage(Staged::DeletionGuard(no_guard()));
     unguarded.load(vec![mistake.clone()]);
     assert_eq!(global(&unguarded, "example.com"), "");
 
@@ -57,7 +57,7 @@ fn a_mistake_keeps_all_names_until_it_is_undone_or_released(#[case] mistake: Obs
     assert_eq!((outputs(&federation), holds(&federation)), (before, 0));
 
     federation.load(vec![mistake]);
-    federation.engine.release(&checksum(&federation), None).unwrap();
+    federation.engine.step(Input::Release(&checksum(&federation)), None);
     assert_eq!((outputs(&federation), holds(&federation)), (outputs(&unguarded), 0));
 }
 
@@ -66,7 +66,7 @@ fn held_names_follow_their_clusters_and_can_be_explained() {
     let mut federation = small();
     federation.load(vec![in_zone("exmaple.com")]);
     federation.load(service("c1", &["10.0.0.9"]));
-    federation.engine.request_cordon(&"c2".into(), true, None);
+    federation.engine.step(Input::Cordon("c2".into(), true), None);
     assert_eq!(["example.com", "exmaple.com"].map(|zone| global(&federation, zone)), ["A 10.0.0.9"; 2]);
 
     let (inspector, name) = (federation.engine.inspect(), format!("{PREFIX}.us.example.com").parse().unwrap());
@@ -126,7 +126,7 @@ fn a_restart_and_a_new_replica_keep_the_hold_until_an_annotation_releases_it() {
     first.load(vec![in_zone("exmaple.com")]);
     let without_history = || {
         let mut replica = small();
-        replica.engine.set_deletion_guard(no_guard());
+        replica.engine.stage(Staged::DeletionGuard(no_guard()));
         replica.load(vec![in_zone("exmaple.com")]);
         replica
     };
@@ -134,7 +134,8 @@ fn a_restart_and_a_new_replica_keep_the_hold_until_an_annotation_releases_it() {
     restarted.engine.remember(serde_json::from_value(serde_json::json!(first.engine.memory())).unwrap());
     restarted.load(Vec::new());
     let shared = serde_json::json!(first.engine.inspect().shared_holds());
-    second.engine.adopt_shared_holds(serde_json::from_value(shared).unwrap(), None);
+    second.engine.stage(Staged::Holds(serde_json::from_value(shared).unwrap()));
+    second.engine.step(Input::Tick, None);
     let fact = DomainFact { domain: "exmaple.com".into(), release: Some(checksum(&first)), ..DomainFact::default() };
     for mut replica in [restarted, second] {
         assert_eq!(outputs(&replica), outputs(&first));
@@ -162,7 +163,8 @@ proptest! {
         }
         let stale = federation.engine.inspect().shared_holds();
         federation.load(vec![in_zone("example.com")]);
-        federation.engine.adopt_shared_holds(stale, None);
+        federation.engine.stage(Staged::Holds(stale));
+federation.engine.step(Input::Tick, None);
         prop_assert_eq!((outputs(&federation), holds(&federation)), (before, 0));
     }
 }

@@ -1,7 +1,7 @@
 //! Replicas agree on holds, whatever each has seen.
 
 use builders::{cluster_at, domain, items, member, member_object};
-use mcdns_engine::SharedHolds;
+use mcdns_engine::{Input, SharedHolds, Staged};
 use mcdns_model::{ConditionStatus, Observation, Resource, ResourceKind, Scope};
 use rstest::rstest;
 
@@ -41,7 +41,8 @@ fn shared(from: &Federation, host_only: bool) -> SharedHolds {
 }
 
 fn adopt(replica: &mut Federation, holds: SharedHolds) -> usize {
-    replica.engine.adopt_shared_holds(holds, replica.now);
+    replica.engine.stage(Staged::Holds(holds));
+    replica.engine.step(Input::Tick, replica.now);
     replica.served().len()
 }
 
@@ -59,7 +60,7 @@ fn a_new_replica_serves_and_releases_what_the_others_hold(
     assert_eq!(new.engine.inspect().shared_holds(), old.engine.inspect().shared_holds());
 
     let (stale, checksum) = (shared(&old, false), new.engine.guard().holds()[0].checksum.clone());
-    new.engine.release(&checksum, new.now).unwrap();
+    new.engine.step(Input::Release(&checksum), new.now);
     assert!(adopt(&mut new, stale) < 2, "a released hold is not adopted again");
     assert!(adopt(&mut old, shared(&new, false)) < 2);
     assert_eq!((old.served(), old.engine.guard().holds()), (new.served(), Vec::new()));
@@ -117,6 +118,7 @@ fn a_server_that_sees_only_the_host_gets_the_targets_of_held_records() {
     let mut edge = replica([domain("galactic", "example.com"), cluster_at("c1", "us/us1", ConditionStatus::True)]);
     assert_eq!(adopt(&mut edge, shared(&old, true)), 12);
     assert_eq!(edge.engine.guard().holds(), old.engine.guard().holds());
-    old.engine.release(&edge.engine.guard().holds()[0].checksum, old.now).unwrap();
-    assert_eq!(edge.engine.adopt_shared_holds(shared(&old, true), edge.now).accepted.len(), 24, "records and statuses");
+    old.engine.step(Input::Release(&edge.engine.guard().holds()[0].checksum), old.now);
+    edge.engine.stage(Staged::Holds(shared(&old, true)));
+    assert_eq!(edge.engine.step(Input::Tick, edge.now).accepted.len(), 24, "records and statuses");
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use builders::{cluster_at, created, dns_endpoint, domain, ingress_record, items, member, member_object};
-use mcdns_engine::SharedHolds;
+use mcdns_engine::{Input, SharedHolds, Staged};
 use mcdns_model::{ClusterFact, ConditionStatus, Object, Observation, Resource, ResourceKind, Restored, Timestamp};
 use proptest::prelude::*;
 
@@ -94,14 +94,16 @@ proptest! {
         let backup: SharedHolds = serde_json::from_value(serde_json::json!(before.engine.inspect().shared_holds())).unwrap();
         let mut federation = replica(1000);
         if !is_late {
-            federation.engine.adopt_shared_holds(backup.clone(), federation.now);
+            federation.engine.stage(Staged::Holds(backup.clone()));
+federation.engine.step(Input::Tick, federation.now);
         }
         for object in &order {
             federation.load(restored(object, federation.now));
             wait(&mut federation, 1);
             prop_assert!(federation.engine.guard().awaits_restore());
         }
-        federation.engine.adopt_shared_holds(backup.clone(), federation.now);
+        federation.engine.stage(Staged::Holds(backup.clone()));
+federation.engine.step(Input::Tick, federation.now);
         wait(&mut federation, 120);
         prop_assert!(!federation.engine.guard().awaits_restore());
         prop_assert_eq!((federation.served(), region(&federation)), (before.served(), Some("us")));
@@ -136,8 +138,9 @@ fn a_release_ends_the_restore_on_every_replica_and_a_restart_does_not() {
     second.load(host());
     assert!(second.engine.guard().awaits_restore());
     let checksum = first.engine.guard().holds()[0].checksum.clone();
-    first.engine.release(&checksum, first.now).expect("a hold");
-    second.engine.adopt_shared_holds(first.engine.inspect().shared_holds(), second.now);
+    first.engine.step(Input::Release(&checksum), first.now);
+    second.engine.stage(Staged::Holds(first.engine.inspect().shared_holds()));
+    second.engine.step(Input::Tick, second.now);
     for federation in [&mut first, &mut second] {
         federation.load(objects.clone());
         assert_eq!(
@@ -151,7 +154,8 @@ fn a_release_ends_the_restore_on_every_replica_and_a_restart_does_not() {
 fn the_label_gives_no_age_that_the_object_never_had() {
     let mut federation = running();
     let adopt = |federation: &mut Federation| {
-        federation.engine.adopt_shared_holds(federation.engine.inspect().shared_holds(), federation.now)
+        federation.engine.stage(Staged::Holds(federation.engine.inspect().shared_holds()));
+        federation.engine.step(Input::Tick, federation.now)
     };
     adopt(&mut federation);
     // The winner is created anew, without a restore, and so gives up its age.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use builders::{SYSTEM, cluster_at, domain, gone, host_object, ingress_record, node};
-use mcdns_engine::DeletionGuard;
+use mcdns_engine::{DeletionGuard, Input, Staged};
 use mcdns_model::{
     ConditionStatus, DomainFact, EndpointFamily, ForeignRrset, ObjectKey, Observation, Resource, ResourceKind,
     Timestamp,
@@ -106,7 +106,7 @@ fn settings_move_the_thresholds() {
     let guard = DeletionGuard { min_objects: 2, percent: 50, settle: Duration::from_secs(5), ..Default::default() };
     for (guard, size, served) in [(guard, 4, 4), (guard, 5, 3), (DeletionGuard { min_objects: 0, ..guard }, 2, 0)] {
         let (mut federation, _) = federation(size);
-        federation.engine.set_deletion_guard(guard);
+        federation.engine.stage(Staged::DeletionGuard(guard));
         step(&mut federation, 0, all_gone(&records([0])));
         step(&mut federation, 4000, all_gone(&records([1])));
         assert_eq!(step(&mut federation, 60_000, Vec::new()), served, "{guard:?} {size}");
@@ -214,9 +214,9 @@ fn a_hold_in_a_member_is_explained_and_released_by_checksum() {
     let conditions =
         federation.engine.inspect().explain(&"web0.example.com".parse().unwrap()).record.unwrap().conditions;
     assert!(conditions.iter().any(|one| one.ends_with(&format!("`mcdns release {checksum}`"))), "{conditions:?}");
-    assert!(federation.engine.release("0", None).is_none());
-    assert_eq!(federation.engine.release(&checksum, None).unwrap().changes.len(), 12);
-    assert!(federation.engine.release(&checksum, None).is_none());
+    assert_eq!(federation.engine.step(Input::Release("0"), None).changes, []);
+    assert_eq!(federation.engine.step(Input::Release(&checksum), None).changes.len(), 12);
+    assert_eq!(federation.engine.step(Input::Release(&checksum), None).changes, []);
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn a_stored_hold_of_version_1_keeps_its_checksum_and_its_format() {
     step(&mut federation, 0, records(0..12));
     step(&mut federation, 1000, all_gone(&records(0..12)));
     assert_eq!(serde_json::to_value(federation.engine.memory()).unwrap(), stored);
-    assert_eq!(federation.engine.release("3ab34f48d1f5b96e", None).unwrap().accepted.len(), 12);
+    assert_eq!(federation.engine.step(Input::Release("3ab34f48d1f5b96e"), None).accepted.len(), 12);
 }
 
 proptest! {

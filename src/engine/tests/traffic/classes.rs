@@ -4,7 +4,7 @@ use std::{num::NonZeroU32, time::Duration};
 
 use builders::{cluster_at, domain, resolves, service_alone, slice};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{NamePolicy, NameState, RoutedPool, Scenario, Simulator};
+use mcdns_engine::{Input, NamePolicy, NameState, RoutedPool, Scenario, Simulator};
 use mcdns_model::{
     ConditionStatus, Observation, RecordKind, Resource, ResourceKind,
     traffic::{Drain, DrainPhase, ExternalTarget, FailoverPolicy, Policy, ReadinessPolicy, WhenNone},
@@ -123,7 +123,7 @@ fn a_service_record_is_denied_by_default_and_its_finding_names_the_remedy() {
 #[test]
 fn a_cordoned_pool_is_in_no_class() {
     let mut federation = in_state("a us/us1: 10.0.0.1", policy(), "-");
-    federation.engine.request_cordon(&"a".into(), true, federation.now);
+    federation.engine.step(Input::Cordon("a".into(), true), federation.now);
     assert_eq!(federation.content(""), "");
 }
 
@@ -165,7 +165,7 @@ fn a_drain_does_not_wait_for_endpoints(#[case] clusters: &str, #[case] states: &
     let scenario = Scenario::Drain("a".into(), drain.clone());
     let preview = Simulator::new(&federation.engine).simulate(&scenario).unwrap();
     assert!(preview.names.iter().all(|name| !name.after.contains("a")), "{preview:?}");
-    federation.engine.set_local_drain(&"a".into(), Some(drain), federation.now);
+    federation.engine.step(Input::Drain("a".into(), Some(drain)), federation.now);
     federation.wait_until(10_000);
     let status = federation.engine.inspect().report_drain("a", federation.now).unwrap().status.unwrap();
     assert_eq!((status.phase, federation.content("")), (DrainPhase::Drained, content.into()));
@@ -174,7 +174,7 @@ fn a_drain_does_not_wait_for_endpoints(#[case] clusters: &str, #[case] states: &
 #[test]
 fn a_host_name_that_does_not_exist_delays_neither_readiness_nor_a_drain() {
     let mut federation = federation("a us/us1: 10.0.0.1", vec![keeping(policy()), service_alone("a", &["typo.test"])]);
-    federation.engine.set_local_drain(&"a".into(), Some(Drain::new("a".into())), federation.now);
+    federation.engine.step(Input::Drain("a".into(), Some(Drain::new("a".into()))), federation.now);
     let waits = |one: &Federation| {
         [one.engine.inspect().waits_for_addresses(), !one.engine.default_view().drained_names("a").names.is_empty()]
     };

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use builders::{base_objects, cluster_at, gone, service_alone, slice};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{Engine, FailbackRole, Options, Scenario, Setup, SimulatedOutcome, Simulator};
+use mcdns_engine::{Engine, FailbackRole, Input, Options, Scenario, Setup, SimulatedOutcome, Simulator, Staged};
 use mcdns_model::{
     ConditionStatus, NamespacedName, Resource, ResourceKind, Timestamp,
     check::{Reason, Severity},
@@ -70,7 +70,7 @@ impl Federation {
 
     fn drain_from(&mut self, cluster: &str, to: Option<&str>) {
         let drain = Drain { to: to.map(Into::into), over: Duration::from_secs(100), ..Drain::new(cluster.into()) };
-        self.engine.set_local_drain(&cluster.into(), Some(drain), self.now);
+        self.engine.step(Input::Drain(cluster.into(), Some(drain)), self.now);
     }
 
     fn drain_phase(&self, name: &str) -> DrainPhase {
@@ -217,7 +217,7 @@ fn a_rule_has_its_own_failback_delay_across_a_restart() {
 fn a_follower_and_a_linked_site_learn_the_delay_of_a_rule() {
     let [mut leader, mut follower] = [FailbackRole::Leader, FailbackRole::Follower].map(|role| {
         let mut federation = federation(THREE, vec![host_policy("web", delayed())]);
-        federation.engine.set_failback_role(role, Timestamp(0));
+        federation.engine.stage(Staged::FailbackRole(role, Timestamp(0)));
         federation.load(Vec::new());
         federation.fail(&[]);
         federation
@@ -294,7 +294,7 @@ fn a_rule_with_countries_needs_a_database(#[case] text: &str, #[case] severity: 
     all[0].clients.continents.insert(Continent::Europe);
     let mut federation = with_policy(THREE, Policy { client_rules: all.into(), ..checked() });
     assert_eq!(federation.severity_of(Reason::CountriesUnknown), None);
-    federation.engine.set_lacks_countries(true);
+    federation.engine.stage(Staged::LacksCountries(true));
     assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(severity));
     assert!(federation.policy_conditions("web").starts_with("Degraded:CountriesUnknown"));
 }
@@ -311,10 +311,10 @@ fn a_policy_is_not_degraded_if_a_provider_locates_all_its_clients() {
     let policy = file_policy(Policy { client_rules: all.into(), ..checked() });
     federation.load([base_objects(THREE), vec![nginx(), policy]].concat());
     federation.fail(&[]);
-    federation.engine.set_lacks_countries(true);
+    federation.engine.stage(Staged::LacksCountries(true));
     assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(Severity::Error), "it advertises an address");
     federation.engine.take_traffic_update();
-    federation.engine.replace_options(Options::default(), federation.now);
+    federation.engine.step(Input::Options(Options::default()), federation.now);
     assert!(!federation.engine.take_traffic_update().policies.is_empty(), "the status is written again");
     assert_eq!(federation.severity_of(Reason::CountriesUnknown), Some(Severity::Info));
     assert!(!federation.policy_conditions("web").contains("Degraded"));

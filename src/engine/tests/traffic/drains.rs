@@ -8,7 +8,7 @@ mod twins;
 use std::{sync::Arc, time::Duration};
 
 use builders::{base_objects, gone, service};
-use mcdns_engine::{Engine, Setup, TrafficOptions};
+use mcdns_engine::{Engine, Input, Setup, TrafficOptions};
 use mcdns_model::{
     Observation, Resource, ResourceKind, ServiceRecordFact, Timestamp,
     traffic::{Confirmation, Drain, DrainPhase, DrainStatus, Policy},
@@ -36,7 +36,7 @@ fn host_drain(drain: Drain) -> Observation {
 
 impl Federation {
     fn start_drain(&mut self, drain: Drain) {
-        self.engine.set_local_drain(&drain.cluster.clone(), Some(drain), self.now);
+        self.engine.step(Input::Drain(drain.cluster.clone(), Some(drain)), self.now);
     }
 
     fn drain_status(&self, name: &str) -> DrainStatus {
@@ -183,7 +183,7 @@ fn a_drain_waits_for_publishers_and_their_fixed_ttl() {
     federation.load([base_objects(THREE), vec![nginx()]].concat());
     federation.start_drain(drain("a"));
     let confirm = |federation: &mut Federation, checkpoint| {
-        federation.engine.confirm_checkpoint(&checkpoint, Confirmation { fixed_ttl: 60 }, federation.now.unwrap());
+        federation.engine.step(Input::ConfirmDrain(checkpoint, Confirmation { fixed_ttl: 60 }), federation.now);
     };
     let first = federation.engine.traffic().drain_checkpoints().next().unwrap();
     confirm(&mut federation, first.clone());

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use builders::{SYSTEM, base_objects, gone, service_alone, slice};
 use mcdns_dns::OwnerName;
-use mcdns_engine::{FailbackRole, Scenario, SimulatedOutcome, Simulator, SiteContacts, WorkloadState};
+use mcdns_engine::{
+    FailbackRole, Input, PeerInputs, Scenario, SimulatedOutcome, Simulator, SiteContacts, Staged, WorkloadState,
+};
 use mcdns_model::{
     NamespacedName, ObjectKey, Observation, RecordKind, Resource, ResourceKind, Timestamp,
     check::{Finding, Reason, Severity},
@@ -53,8 +55,8 @@ fn contacts() -> SiteContacts {
 /// The leader of a site that is linked to [`OTHER`].
 fn linked(policy: Policy) -> Federation {
     let mut leader = federation(THREE, vec![host_policy("web", policy)]);
-    leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
-    leader.engine.set_site_contacts(contacts());
+    leader.engine.stage(Staged::FailbackRole(FailbackRole::Leader, Timestamp(0)));
+    leader.engine.stage(Staged::Peers(PeerInputs { contacts: Some(contacts()), ..PeerInputs::default() }));
     leader.differ(None);
     leader.fail(&[]);
     leader
@@ -97,14 +99,20 @@ impl Federation {
     /// Sets the pin in the report of the other site.
     fn receive(&mut self, pin: Option<Pin>) {
         let report = FailbackReport { pin, ..FailbackReport::default() };
-        self.engine.set_failback_report(OTHER.into(), &record(), Some(report.into()));
+        self.engine.stage(Staged::Peers(PeerInputs {
+            failbacks: vec![(OTHER.into(), record(), Some(report.into()))],
+            ..PeerInputs::default()
+        }));
         self.load(Vec::new());
     }
 
     /// Sets the policy in force at the other site; `None` if it is the same as here.
     fn differ(&mut self, policy: Option<Policy>) {
         let entry = |policy: Policy| (NamespacedName::new("test", "web"), [(OTHER.into(), policy.failover)].into());
-        self.engine.set_foreign_failovers(policy.into_iter().map(entry).collect());
+        self.engine.stage(Staged::Peers(PeerInputs {
+            failovers: Some(policy.into_iter().map(entry).collect()),
+            ..PeerInputs::default()
+        }));
         self.load(Vec::new());
     }
 
@@ -304,9 +312,9 @@ fn taking_the_primary_out_pins_the_standby(#[case] drains: bool, #[case] seconds
     let take_out = |federation: &mut Federation, is_out: bool| {
         if drains {
             let drain = Drain { to: Some("b".into()), ..Drain::new("a".into()) };
-            federation.engine.set_local_drain(&"a".into(), is_out.then_some(drain), federation.now);
+            federation.engine.step(Input::Drain("a".into(), is_out.then_some(drain)), federation.now);
         } else {
-            federation.engine.request_cordon(&"a".into(), is_out, federation.now);
+            federation.engine.step(Input::Cordon("a".into(), is_out), federation.now);
         }
     };
     take_out(&mut federation, true);
@@ -364,7 +372,7 @@ fn a_simulation_applies_the_pin() {
 fn the_status_tells_a_new_replica_of_a_pin_and_a_command_where_traffic_would_go() {
     let policy = || host_policy("web", manual("a | b | c"));
     let mut leader = federation(THREE, vec![policy()]);
-    leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
+    leader.engine.stage(Staged::FailbackRole(FailbackRole::Leader, Timestamp(0)));
     leader.fail(&[]);
     leader.fail(&["10.0.0.1"]);
     let outlook = |leader: &Federation| {
@@ -394,13 +402,13 @@ fn a_primary_that_was_down_from_the_start_gets_no_delay() {
 #[test]
 fn an_uncordon_during_a_delay_publishes_no_primary_before_the_next_status() {
     let mut leader = federation(THREE, vec![host_policy("web", delayed("a | b"))]);
-    leader.engine.set_failback_role(FailbackRole::Leader, Timestamp(0));
+    leader.engine.stage(Staged::FailbackRole(FailbackRole::Leader, Timestamp(0)));
     leader.fail(&[]);
     leader.fail(&["10.0.0.1"]);
-    leader.engine.request_cordon(&"a".into(), true, leader.now);
+    leader.engine.step(Input::Cordon("a".into(), true), leader.now);
     leader.fail(&[]);
     leader.load(vec![leader.policy_status()]);
-    leader.engine.request_cordon(&"a".into(), false, leader.now);
+    leader.engine.step(Input::Cordon("a".into(), false), leader.now);
     assert_eq!((leader.answers(""), leader.content("")), ("b=2".into(), "A 2".into()));
 }
 
@@ -419,10 +427,13 @@ fn a_persons_pin_holds_at_an_automatic_site_until_no_site_is_manual() {
     assert_eq!((site.pins()[0].effect, &site.pins()[0].next_pools), (PinEffect::Active, &["a".into()].into()));
     assert_eq!(site.reasons(), [Reason::FailbackWaiting]);
 
-    site.engine.set_site_contacts(SiteContacts { has_unread_server: true, ..contacts() });
+    site.engine.stage(Staged::Peers(PeerInputs {
+        contacts: Some(SiteContacts { has_unread_server: true, ..contacts() }),
+        ..PeerInputs::default()
+    }));
     site.differ(None);
     assert_eq!(site.content(""), "A 2", "an incomplete report may lack the manual copy");
-    site.engine.set_site_contacts(contacts());
+    site.engine.stage(Staged::Peers(PeerInputs { contacts: Some(contacts()), ..PeerInputs::default() }));
     site.load(Vec::new());
     assert_eq!((site.content(""), site.pins()[0].effect), ("A 1".into(), PinEffect::Ended));
 }

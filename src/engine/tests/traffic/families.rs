@@ -1,15 +1,15 @@
 //! Each address family has its own health.
 
-use std::{collections::BTreeSet, net::IpAddr, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use builders::base_objects;
 use mcdns_dns::{OwnerName, RecordType};
 use mcdns_engine::{
-    EmptyLevels, NameState, Options, Scenario, SimulatedOutcome, Simulator, TrafficEventKind, Witnesses,
+    EmptyLevels, Input, NameState, Options, Scenario, SimulatedOutcome, Simulator, TrafficEventKind, Witnesses,
 };
 use mcdns_model::{
     RecordKind, Timestamp,
-    traffic::{AddressVerdict, Drain, DrainPhase, Failback, FailoverPolicy, Policy, ProbeResult},
+    traffic::{AddressVerdict, Drain, DrainPhase, Failback, FailoverPolicy, Policy, ProbeFlags, ProbeResult},
 };
 use mcdns_zone::explain_steering;
 use proptest::{collection::vec, option, prelude::*, sample::select};
@@ -36,7 +36,7 @@ fn global() -> OwnerName {
 
 fn drain(federation: &mut Federation, cluster: &str, to: Option<&str>) {
     let drain = Drain { to: to.map(Into::into), over: Duration::from_secs(100), ..Drain::new(cluster.into()) };
-    federation.engine.set_local_drain(&cluster.into(), Some(drain), federation.now);
+    federation.engine.step(Input::Drain(cluster.into(), Some(drain)), federation.now);
 }
 
 fn phase(federation: &Federation) -> DrainPhase {
@@ -235,11 +235,12 @@ fn a_held_down_address_ranks_between_passing_and_failing(#[case] failing: &[&str
     let key = keys.find(|probe| probe.address == IpAddr::from([10, 0, 0, 2])).unwrap();
     drop(keys);
     let results = vec![(key.clone(), ProbeResult::new(AddressVerdict::Failing))];
-    federation.engine.apply_probes(results.clone(), &BTreeSet::new(), federation.now);
+    federation.engine.step(Input::Probes(results.clone(), ProbeFlags::default()), federation.now);
     let dead = federation.content("");
-    federation.engine.apply_probes(results.clone(), &[key].into(), federation.now);
+    let held_down = ProbeFlags { held_down: [key].into(), ..ProbeFlags::default() };
+    federation.engine.step(Input::Probes(results.clone(), held_down), federation.now);
     assert_eq!((federation.content(""), federation.engine.inspect().traffic_counts().failed_open), (content.into(), 0));
-    federation.engine.apply_probes(results, &BTreeSet::new(), federation.now);
+    federation.engine.step(Input::Probes(results, ProbeFlags::default()), federation.now);
     assert_eq!(federation.content(""), dead);
 }
 

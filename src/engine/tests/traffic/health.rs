@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use builders::{base_objects, cluster_at, gone, placement, service_alone, service_record, slice};
-use mcdns_engine::{Engine, Setup, TrafficEventKind, TrafficOptions};
+use mcdns_engine::{Engine, Input, Setup, TrafficEventKind, TrafficOptions};
 use mcdns_model::{
     ConditionStatus, NamespacedName, Object, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind, Scope,
     ServiceRecordFact,
@@ -57,7 +57,7 @@ fn a_check_that_passes_with_a_redirect_gets_a_warning_while_that_lasts() {
     let results = probes.iter().map(|probe| (probe.clone(), ProbeResult::new(AddressVerdict::Passing))).collect();
     let mut flags = ProbeFlags::default();
     flags.redirected.extend(probes.into_iter().take(2));
-    federation.engine.apply_flagged_probes(results, &flags, federation.now);
+    federation.engine.step(Input::Probes(results, flags), federation.now);
     let report = federation.report();
     assert_eq!(federation.findings().len(), 1, "{report}");
     for part in ["warning[", "test/nginx", "only sees a redirect to HTTPS in a, b,", "`protocol: HTTPS`", "test/web"] {
@@ -118,7 +118,7 @@ fn an_unready_cluster_stays_while_it_passes_until_max_stale() {
 #[test]
 fn a_check_overrides_neither_cordon_nor_placement_nor_endpoints() {
     let mut federation = with_policy(THREE, checked());
-    federation.engine.request_cordon(&"a".into(), true, federation.now);
+    federation.engine.step(Input::Cordon("a".into(), true), federation.now);
     assert_eq!(federation.content(""), "A 2 3");
     federation.load(vec![placement(Some(&["a", "c"]))]);
     assert_eq!(federation.content(""), "A 3");
@@ -261,7 +261,7 @@ fn a_failing_address_stays_out_when_an_edit_moves_it_to_a_slower_probe() {
         let origin = Some(Origin { file: "host/traffic.yaml".into(), line: 1 });
         let object = Some(Object { origin, ..Object::new(Resource::TrafficPolicy(policy.into())) }.into());
         let key = ResourceKind::TrafficPolicy.key(Scope::Host, &name);
-        federation.engine.load(&[Observation { key, object }], federation.now);
+        federation.engine.step(&[Observation { key, object }], federation.now);
     };
     let target = ExternalTarget { name: "vm".into(), addresses: vec![[10, 0, 0, 1].into()], ..Default::default() };
     let targets = vec![RecordId::object(RecordKind::Service, NamespacedName::new("test", "other"))];
@@ -272,7 +272,7 @@ fn a_failing_address_stays_out_when_an_edit_moves_it_to_a_slower_probe() {
     let probes: Vec<_> = federation.engine.traffic().probe_results().map(|(probe, _)| probe.clone()).collect();
     assert_eq!((probes.len(), probes[0].address), (4, probes[1].address));
     let failure = (probes[1].clone(), ProbeResult::new(AddressVerdict::Failing));
-    federation.engine.apply_probes(vec![failure], &[].into(), federation.now);
+    federation.engine.step(Input::Probes(vec![failure], ProbeFlags::default()), federation.now);
 
     set(&mut federation, "nginx", None);
     federation.wait_until(7);

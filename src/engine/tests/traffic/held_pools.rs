@@ -3,7 +3,7 @@
 use builders::{
     backends, base_objects, cluster_at, gone, ingress, ingress_record, items, member_object, service_record, slice,
 };
-use mcdns_engine::{Engine, Scenario, Setup, Simulator, WorkloadState};
+use mcdns_engine::{Engine, Scenario, Setup, Simulator, Staged, WorkloadState};
 use mcdns_model::{
     ConditionStatus, EndpointsFact, Observation, RecordKind, Resource, ResourceKind, ServiceRecordFact, Timestamp,
     discovery::{DiscoveryOptions, ServiceFact, SliceFact, SourceKind},
@@ -194,7 +194,7 @@ fn a_restart_and_a_new_replica_keep_the_pool_out(#[values(false, true)] is_disco
 
     let mut new = start();
     saved.retain(|object| !lost.contains(object));
-    new.engine.adopt_holds_with_next_batch(first.engine.inspect().shared_holds());
+    new.engine.stage(Staged::Holds(first.engine.inspect().shared_holds()));
     new.load(saved);
     assert_eq!((new.content(""), new.engine.guard().holds().len()), ("A 2".to_owned(), 1));
 }

@@ -1,7 +1,7 @@
 //! Held policies and drains, and objects that vanish with their CRD.
 
 use builders::{base_objects, gone, service_record};
-use mcdns_engine::{DeletionGuard, SharedHolds};
+use mcdns_engine::{DeletionGuard, Input, SharedHolds, Staged};
 use mcdns_model::{
     InventoryReport, Observation, Resource, ResourceKind, Scope, ServiceRecordFact,
     traffic::{Drain, Policy},
@@ -49,7 +49,7 @@ fn a_policy_stays_until_the_hold_of_its_record_ends() {
     let mut federation = emptied();
     assert_eq!(federation.content(""), "A 1");
     let checksum = federation.engine.guard().holds()[0].checksum.clone();
-    federation.engine.release(&checksum, federation.now);
+    federation.engine.step(Input::Release(&checksum), federation.now);
     assert_eq!(federation.engine.traffic().policy_names().count(), 0);
 }
 
@@ -58,7 +58,8 @@ fn a_new_replica_adopts_the_policies_of_held_records() {
     let holder = emptied();
     let mut replica = Federation { now: holder.now, ..Federation::default() };
     replica.load(base_objects(THREE));
-    replica.engine.adopt_shared_holds(holder.engine.inspect().shared_holds().for_server(false), holder.now);
+    replica.engine.stage(Staged::Holds(holder.engine.inspect().shared_holds().for_server(false)));
+    replica.engine.step(Input::Tick, holder.now);
     replica.load(Vec::new());
     assert_eq!(replica.content(""), "A 1");
 }
@@ -78,14 +79,14 @@ fn delete(federation: &mut Federation, objects: &[Observation], with_crd: bool) 
     for Observation { key, .. } in objects {
         let without_crd = with_crd.then(|| key.clone()).into_iter().collect();
         let report = InventoryReport { without_crd, ..InventoryReport::default() };
-        federation.engine.apply(&[gone(key.clone())], &report, federation.now);
+        federation.engine.step(Input::Objects(&[gone(key.clone())], Some(&report)), federation.now);
     }
     federation.wait_until(federation.now.expect("a clock").0 / 1000 + 100);
 }
 
 fn release_first(federation: &mut Federation) {
     let checksum = federation.engine.guard().holds()[0].checksum.clone();
-    federation.engine.release(&checksum, federation.now);
+    federation.engine.step(Input::Release(&checksum), federation.now);
 }
 
 #[test]
@@ -134,7 +135,7 @@ fn a_policy_that_has_returned_can_be_deleted_normally() {
 #[test]
 fn a_disabled_guard_ignores_a_deleted_crd() {
     let mut federation = federation(THREE, policies(1));
-    federation.engine.set_deletion_guard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() });
+    federation.engine.stage(Staged::DeletionGuard(DeletionGuard { min_objects: 0, ..DeletionGuard::default() }));
     delete(&mut federation, &policies(1), true);
     assert_eq!(federation.content(""), "A 1 2 3");
 }
@@ -180,7 +181,8 @@ fn a_hold_of_policies_reaches_restarted_and_new_replicas_in_a_field_that_older_r
     restarted.engine.remember(serde_json::from_value(memory).expect("what was written"));
     restarted.load([base_objects(THREE), vec![nginx()], policies(2)].concat());
     let mut new = federation(THREE, Vec::new());
-    new.engine.adopt_shared_holds(serde_json::from_value(shared).expect("what was written"), new.now);
+    new.engine.stage(Staged::Holds(serde_json::from_value(shared).expect("what was written")));
+    new.engine.step(Input::Tick, new.now);
     for mut replica in [restarted, new] {
         assert_eq!((&*replica.content(""), replica.engine.guard().holds()), ("A 1", holder.engine.guard().holds()));
         release_first(&mut replica);
@@ -194,10 +196,11 @@ fn a_released_policy_stays_with_its_held_record() {
     delete(&mut holder, &[standby(), nginx()], true);
     let mut replica = Federation { now: holder.now, ..Federation::default() };
     replica.load(base_objects(THREE));
-    replica.engine.adopt_shared_holds(holder.engine.inspect().shared_holds().for_server(false), holder.now);
+    replica.engine.stage(Staged::Holds(holder.engine.inspect().shared_holds().for_server(false)));
+    replica.engine.step(Input::Tick, holder.now);
     let holds = replica.engine.guard().holds();
     assert_eq!(holds, holder.engine.guard().holds());
-    replica.engine.release(&holds[1].checksum, replica.now);
+    replica.engine.step(Input::Release(&holds[1].checksum), replica.now);
     assert_eq!(replica.content(""), "A 1");
     release_first(&mut replica);
     assert_eq!(replica.engine.traffic().policy_names().count(), 0);

@@ -22,11 +22,14 @@ use std::{net::IpAddr, sync::Arc};
 
 use builders::{SYSTEM, base_objects, service_record};
 use mcdns_dns::{OwnerName, display_rdata};
-use mcdns_engine::Update;
+use mcdns_engine::{Input, Update};
 use mcdns_model::{
     NamespacedName, Object, ObjectKey, Observation, Origin, RecordId, RecordKind, Resource, ResourceKind,
     ServiceRecordFact, Timestamp,
-    traffic::{AddressVerdict, CheckPolicy, FailoverPolicy, Policy, ProbeResult, Protocol, SteeredName, Tier, Weights},
+    traffic::{
+        AddressVerdict, CheckPolicy, FailoverPolicy, Policy, ProbeFlags, ProbeResult, Protocol, SteeredName, Tier,
+        Weights,
+    },
 };
 
 use crate::federation::{Federation, PREFIX};
@@ -108,7 +111,7 @@ impl Federation {
             Some((probe.clone(), result))
         });
         let results = results.collect();
-        let update = self.engine.apply_probes(results, &[].into(), self.now);
+        let update = self.engine.step(Input::Probes(results, ProbeFlags::default()), self.now);
         assert_eq!(update.refused, []);
         update
     }

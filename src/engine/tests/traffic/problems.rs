@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use builders::{cluster_at, gone, service, service_alone, slice};
 use mcdns_dns::OwnerName;
+use mcdns_engine::Input;
 use mcdns_model::{
     ConditionStatus, NamespacedName, RecordKind, Resource, ResourceKind,
     check::{Cause, Reason, Severity},
@@ -37,8 +38,8 @@ fn in_state(spec: Option<Policy>, states: &str) -> Federation {
                 "unready" => federation.load(vec![slice(name, "nginx-1", &[false])]),
                 "deleted" => federation.load(service(name, &[]).into_iter().map(|one| gone(one.key)).collect()),
                 "lost" => federation.load(vec![cluster_at(name, place, ConditionStatus::False)]),
-                "cordoned" => federation.engine.request_cordon(&name.into(), true, now),
-                "drained" => federation.engine.set_local_drain(&name.into(), Some(Drain::new(name.into())), now),
+                "cordoned" => federation.engine.step(Input::Cordon(name.into(), true), now),
+                "drained" => federation.engine.step(Input::Drain(name.into(), Some(Drain::new(name.into()))), now),
                 other => unreachable!("unknown state {other}"),
             };
         }
@@ -155,7 +156,7 @@ fn the_reason_of_an_update_names_a_failover_and_a_failback() {
 #[test]
 fn the_reason_of_an_update_names_a_drain() {
     let mut federation = federation(TWO, Vec::new());
-    federation.engine.set_local_drain(&"move".into(), Some(Drain::new("a".into())), federation.now);
+    federation.engine.step(Input::Drain("move".into(), Some(Drain::new("a".into()))), federation.now);
     federation.engine.take_traffic_update();
     federation.now = federation.engine.next_deadline();
     assert_eq!(federation.load(Vec::new()).reason(), "drain move has advanced");

@@ -93,7 +93,9 @@ impl Replica {
     fn starting() -> Self {
         let options = SiteOptions { name: "ohio".into(), ..SiteOptions::default() };
         let links = SiteEvent::Links([("ohio".into(), Link::default())].into());
-        Self { sites: Sites::from_events(options, None, vec![links]), engine: engine() }
+        let mut sites = Sites::new(options);
+        sites.handle(links);
+        Self { sites, engine: engine() }
     }
 
     /// Starts with a policy whose status shows it in force.
@@ -146,8 +148,8 @@ impl Replica {
     fn step(&mut self, mut local: Vec<Observation>) {
         let now = Timestamp(1000);
         assert!((0..4).any(|_| {
-            let changes = self.sites.resolve(&self.engine, take(&mut local), now);
-            let update = self.engine.load(&changes.observations, None);
+            let _ = self.sites.resolve(&self.engine, &mut local, now);
+            let update = self.engine.step(&take(&mut local), None);
             self.sites.review(&self.engine, &update);
             !self.sites.needs_round(&self.engine, true, now)
         }));
@@ -482,7 +484,7 @@ fn a_command_refuses_an_edit_that_its_engine_has_already_loaded() {
     let mut command = Replica::starting();
     command.sync();
     let typo = edit_with_old_status(2, "tier:ohoi");
-    command.engine.load(std::slice::from_ref(&typo), None);
+    command.engine.step(std::slice::from_ref(&typo), None);
     command.observe(typo);
     command.assert_in_force("tier:ohio", 1);
 }

@@ -8,7 +8,7 @@ use std::{
 
 use mcdns_crds::{Standing, StandingKey};
 use mcdns_dns::{RecordType, display_rdata};
-use mcdns_engine::{Engine, Setup};
+use mcdns_engine::{Engine, Input, Setup};
 use mcdns_model::{
     ClusterFact, ClusterName, Object, ObjectKey, Observation, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
@@ -109,7 +109,7 @@ impl Federation {
             key: key.clone(),
             object: Some(Arc::clone(object)),
         };
-        engine.load(&known.iter().map(observe).collect::<Vec<_>>(), None);
+        engine.step(&known.iter().map(observe).collect::<Vec<_>>(), None);
         Observer {
             engine,
             handle,
@@ -151,7 +151,8 @@ impl Observer {
     pub(crate) async fn next(&mut self) -> KubernetesBatch {
         let batch = tokio::time::timeout(TIMEOUT, self.batches.recv()).await;
         let batch = batch.expect("a batch in time").expect("the aggregator is running");
-        let accepted = self.engine.apply(&batch.observations, &batch.inventory, self.clock).accepted;
+        let accepted =
+            self.engine.step(Input::Objects(&batch.observations, Some(&batch.inventory)), self.clock).accepted;
         for observation in &accepted {
             if let Some(object) = &observation.object {
                 self.objects.insert(observation.key.clone(), Arc::clone(object));

@@ -2,6 +2,7 @@
 //! *standings*).
 
 use mcdns_crds::{StandingKey, StandingKind, standing::digest};
+use mcdns_engine::Input;
 use mcdns_model::{ClusterName, EndpointFamily, LoadBalancerItem, ObjectKey, Resource, ResourceKind, member::Health};
 use mcdns_sources::kubernetes::Report;
 use serde_json::{Value, json};
@@ -151,7 +152,7 @@ async fn a_local_cordon_outlasts_probes_and_the_recovery_of_the_host() {
         .await;
     while observer.batches.try_recv().is_ok() {}
     let c = ClusterName::from("us");
-    observer.engine.request_cordon(&c, true, None);
+    observer.engine.step(Input::Cordon(c.clone(), true), None);
     federation.host.fail("/", Fault::Status(503));
     federation.host.cut_watches();
     observer

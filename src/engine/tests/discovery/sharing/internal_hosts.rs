@@ -1,7 +1,7 @@
 //! Tests a host that has only private addresses, and then gains a public one.
 
 use builders::files::Files;
-use mcdns_engine::{HolderRole, Remote, SharedHolds};
+use mcdns_engine::{HolderRole, Input, PeerInputs, Remote, RemoteChanges, SharedHolds, Staged};
 use mcdns_model::{
     ResourceKind, Scope,
     report::{ListId, Substitution},
@@ -23,7 +23,7 @@ const LEFT_OUT: &str = "does not get the private addresses of this object in ohi
 
 fn server(role: HolderRole) -> Files {
     let mut files = federation();
-    files.engine.set_holder_role(role);
+    files.engine.stage(Staged::HolderRole(role));
     files
 }
 
@@ -41,7 +41,7 @@ fn with_public_load_balancer() -> Files {
 }
 
 fn set_role(files: &mut Files, role: HolderRole) {
-    files.engine.set_holder_role(role);
+    files.engine.stage(Staged::HolderRole(role));
     files.wait(0);
 }
 
@@ -181,9 +181,9 @@ fn a_public_address_that_was_only_unread_does_not_make_a_host_internal() {
 
     let mut files = server(HolderRole::Leader);
     let unknown = [ListId { scope: Scope::Member("paris".into()), kind: ResourceKind::DiscoveredIngress }].into();
-    files.engine.substitute(Substitution { unknown, ..Substitution::default() });
+    files.engine.stage(Staged::Substitution(Substitution { unknown, ..Substitution::default() }));
     put(&mut files, "ohio", WEB, "10.0.0.1");
-    files.engine.substitute(Substitution::default());
+    files.engine.stage(Staged::Substitution(Substitution::default()));
     put(&mut files, "paris", WEB, "192.0.2.2");
     expect(&files, ONLY_PUBLIC, LEFT_OUT);
 }
@@ -192,7 +192,7 @@ fn a_public_address_that_was_only_unread_does_not_make_a_host_internal() {
 fn a_host_that_was_private_at_startup_is_internal() {
     let mut files = internal_host(WEB);
     files.restart(&[]);
-    files.engine.set_holder_role(HolderRole::Follower);
+    files.engine.stage(Staged::HolderRole(HolderRole::Follower));
     put(&mut files, "paris", WEB, "192.0.2.2");
     expect(&files, BOTH, KEPT);
 }
@@ -234,7 +234,8 @@ fn a_server_without_state_learns_an_internal_host_from_its_site(
     let stored = stored_by(&files);
     files.restart(&[]);
     set_role(&mut files, role);
-    files.engine.adopt_shared_holds(stored, Some(files.now));
+    files.engine.stage(Staged::Holds(stored));
+    files.engine.step(Input::Tick, Some(files.now));
     expect(&files, BOTH, KEPT);
 }
 
@@ -246,8 +247,14 @@ fn sites_that_disagree_keep_the_private_addresses() {
     set_role(&mut newcomer, HolderRole::Leader);
     let reports = [&newcomer, &witness].map(|site| site.engine.name_memory().clone());
     for (site, report) in [&mut witness, &mut newcomer].into_iter().zip(reports) {
-        site.engine.set_remote(Remote { names: vec![report], ..Remote::default() }, []);
-        site.engine.load(&[], Some(site.now));
+        site.engine.stage(Staged::Peers(PeerInputs {
+            remote: Some(RemoteChanges {
+                state: Remote { names: vec![report], ..Remote::default() },
+                entries: Vec::new(),
+            }),
+            ..PeerInputs::default()
+        }));
+        site.engine.step(Input::Tick, Some(site.now));
         expect(site, BOTH, KEPT);
     }
 }
@@ -260,7 +267,8 @@ fn a_replica_follows_a_leader_that_saw_the_public_address_first() {
     let mut replica = server(HolderRole::Follower);
     put(&mut replica, "ohio", WEB, "10.0.0.1");
     put(&mut replica, "paris", WEB, "192.0.2.2");
-    replica.engine.adopt_shared_holds(stored_by(&leader), Some(replica.now));
+    replica.engine.stage(Staged::Holds(stored_by(&leader)));
+    replica.engine.step(Input::Tick, Some(replica.now));
     expect(&replica, ONLY_PUBLIC, LEFT_OUT);
 }
 

@@ -2,7 +2,7 @@
 
 use builders::files::Files;
 use mcdns_dns::OwnerName;
-use mcdns_engine::Remote;
+use mcdns_engine::{Input, PeerInputs, Remote, RemoteChanges, Staged};
 use mcdns_model::{
     ResourceKind, Scope,
     report::{ListId, Substitution},
@@ -126,7 +126,8 @@ fn a_server_without_state_learns_the_public_object_from_its_leader() {
     let mut files = with_lost_address();
     let stored = serde_json::to_string(&files.engine.inspect().shared_holds()).expect("JSON");
     files.restart(&[]);
-    files.engine.adopt_shared_holds(serde_json::from_str(&stored).expect("the stored form"), Some(files.now));
+    files.engine.stage(Staged::Holds(serde_json::from_str(&stored).expect("the stored form")));
+    files.engine.step(Input::Tick, Some(files.now));
     expect(&files, "", LOST);
 }
 
@@ -135,8 +136,11 @@ fn a_server_without_state_learns_the_public_object_from_another_site() {
     let mut files = with_lost_address();
     let names = vec![files.engine.name_memory().clone()];
     files.restart(&[]);
-    files.engine.set_remote(Remote { names, ..Remote::default() }, []);
-    files.engine.load(&[], Some(files.now));
+    files.engine.stage(Staged::Peers(PeerInputs {
+        remote: Some(RemoteChanges { state: Remote { names, ..Remote::default() }, entries: Vec::new() }),
+        ..PeerInputs::default()
+    }));
+    files.engine.step(Input::Tick, Some(files.now));
     expect(&files, "", LOST);
 }
 
@@ -147,11 +151,12 @@ fn a_private_address_does_not_replace_a_public_one_that_is_not_read() {
     files.remove("members/paris/new.yaml");
     files.restart(&[]);
     let unknown = [ListId { scope: Scope::Member("paris".into()), kind: ResourceKind::DiscoveredService }].into();
-    files.engine.substitute(Substitution { unknown, ..Substitution::default() });
-    files.engine.adopt_shared_holds(stored, Some(files.now));
+    files.engine.stage(Staged::Substitution(Substitution { unknown, ..Substitution::default() }));
+    files.engine.stage(Staged::Holds(stored));
+    files.engine.step(Input::Tick, Some(files.now));
     assert_eq!(files.addresses(HOST), [""; 0]);
 
-    files.engine.substitute(Substitution::default());
+    files.engine.stage(Staged::Substitution(Substitution::default()));
     files.wait(0);
     assert_eq!(files.addresses(HOST), ["10.0.0.1"]);
 }

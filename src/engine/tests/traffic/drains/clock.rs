@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use mcdns_engine::Input;
 use mcdns_model::{
     Timestamp,
     traffic::{DrainPhase, FailoverPolicy, Policy},
@@ -18,7 +19,7 @@ impl Federation {
     fn step_clock(&mut self, seconds: i64) {
         let now = self.now.expect("a clock").plus_seconds(seconds);
         self.now = Some(now);
-        self.engine.step_clock(seconds * 1000, now);
+        self.engine.step(Input::ClockStep(seconds * 1000), Some(now));
     }
 
     fn elapse(&mut self, seconds: i64) {

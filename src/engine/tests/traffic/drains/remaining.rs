@@ -1,7 +1,7 @@
 //! Addresses that a drained cluster has in common with another.
 
 use builders::service;
-use mcdns_engine::{Scenario, Simulation, Simulator};
+use mcdns_engine::{Input, Scenario, Simulation, Simulator};
 use mcdns_model::traffic::DrainPhase;
 use rstest::rstest;
 
@@ -25,7 +25,7 @@ fn simulate(federation: &Federation, scenario: &Scenario) -> Simulation {
 #[case::out_already(COPIED, "10.0.0.1", true)]
 fn a_drain_completes_and_names_the_address(#[case] clusters: &str, #[case] address: &str, #[case] cordoned: bool) {
     let mut federation = federation(clusters, vec![]);
-    federation.engine.request_cordon(&"a".into(), cordoned, federation.now);
+    federation.engine.step(Input::Cordon("a".into(), cordoned), federation.now);
     let warning = simulate(&federation, &Scenario::Drain("a".into(), drain("a"))).remaining_warning().unwrap();
     assert!(warning.contains(&format!(": {address} (ServiceDNSRecord test/nginx in b);")), "{warning}");
     federation.start_drain(drain("a"));

@@ -1,6 +1,7 @@
 //! One cluster that is a member under two names.
 
 use builders::{cluster, cluster_at};
+use mcdns_engine::Input;
 use mcdns_model::{ClusterFact, ConditionStatus, Observation, Resource, traffic::DrainPhase};
 use rstest::rstest;
 
@@ -40,7 +41,7 @@ fn a_drain_is_blocked_until_the_other_name_is_drained(#[case] uid: Option<&str>,
 #[test]
 fn a_cordon_of_the_other_name_lets_the_drain_finish() {
     let mut federation = drained(JOINED_TWICE, vec![identified("a", None, true), identified("b", None, true)]);
-    federation.engine.request_cordon(&"b".into(), true, federation.now);
+    federation.engine.step(Input::Cordon("b".into(), true), federation.now);
     federation.wait_until(2000);
     assert_eq!((federation.drain_status("a").phase, federation.content("")), (DrainPhase::Drained, "A 3".into()));
 }
@@ -50,7 +51,7 @@ fn a_restored_clone_keeps_its_traffic() {
     let identities = vec![identified("a", Some("one"), false), identified("b", Some("one"), false)];
     let mut federation = drained("a us/us1: 10.0.0.1; b us/us1: 10.0.0.2", identities);
     assert_eq!(federation.content(""), "A 2");
-    federation.engine.request_cordon(&"a".into(), true, federation.now);
+    federation.engine.step(Input::Cordon("a".into(), true), federation.now);
     assert_eq!(federation.content(""), "A 2");
 }
 

@@ -1,29 +1,28 @@
-//! The changes that the reports of linked sites cause in the engine, as [`Sites::resolve`](crate::Sites::resolve)
-//! returns them.
-//!
-//! This crate never changes the engine. It returns what the engine must learn as one value, and the runtime applies
-//! that value before the engine's next *step*, in which it processes one batch of changes. An *observation* is a
-//! changed or deleted object, and an *entry* is what another site reports about one object in its clusters.
+//! What the reports of linked sites tell the engine. An *entry* is what another site reports about one object in its
+//! clusters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use mcdns_engine::{Engine, ForeignFailovers, Remote, RemoteEntry, SharedDrain, SiteContacts};
 use mcdns_model::{
-    ClusterName, NamespacedName, ObjectKey, Observation, RecordId,
+    ClusterName, NamespacedName, ObjectKey, RecordId,
     collections::SortedMap,
     site::SiteName,
     traffic::{PolicyStatus, failback::FailbackReport},
 };
 
+use super::Engine;
+use crate::{
+    store::{Remote, RemoteEntry},
+    traffic::{ForeignFailovers, SharedDrain, SiteContacts},
+};
+
 /// The input from linked sites for one step of the engine. A field that is `None` leaves the engine's value as it is.
 #[derive(Debug, Default)]
 #[must_use = "each change is returned only once"]
-pub struct EngineChanges {
-    /// The observations for the step. Each configuration object is the copy that applies, which may be another site's.
-    pub observations: Vec<Observation>,
+pub struct PeerInputs {
     /// The checksums that identify the holds that an operator has released at any server.
     pub releases: BTreeSet<String>,
     /// The changed statuses of TrafficPolicies that have no object in this host. `None` removes a status.
@@ -43,8 +42,6 @@ pub struct EngineChanges {
     /// Whether each cluster is cordoned, for the clusters whose cordon annotation must be ignored: a command has not
     /// reached it yet, or a restore has brought back an old value.
     pub cordons: Option<BTreeMap<ClusterName, bool>>,
-    /// The engine must run even if there are no observations, and drains and cordons are unchanged.
-    pub forces_step: bool,
 }
 
 /// Deleted configuration objects, grouped by the decision of other servers' deletion guards.
@@ -76,9 +73,55 @@ pub enum DrainSchedules {
     Shared(BTreeMap<Arc<str>, SharedDrain>),
 }
 
-impl EngineChanges {
-    /// Whether a hold will be released once the engine has these changes.
-    pub(crate) fn is_released(&self, engine: &Engine, checksum: &str) -> bool {
+impl PeerInputs {
+    /// Whether a hold will be released once the engine has these inputs.
+    pub fn is_released(&self, engine: &Engine, checksum: &str) -> bool {
         self.releases.contains(checksum) || engine.guard().is_released(checksum)
+    }
+}
+
+impl Engine {
+    /// Returns whether the inputs need a step.
+    pub(super) fn stage_peers(&mut self, inputs: PeerInputs) -> bool {
+        let PeerInputs {
+            releases,
+            policy_statuses,
+            contacts,
+            failovers,
+            failbacks,
+            deletions,
+            remote,
+            drains,
+            cordons,
+        } = inputs;
+        let mut needs_step =
+            !policy_statuses.is_empty() || !failbacks.is_empty() || deletions.is_some() || remote.is_some();
+        self.guard.adopt_releases(releases);
+        for (policy, status) in policy_statuses {
+            self.traffic.set_reported_status(policy, status);
+        }
+        needs_step |= contacts.is_some_and(|contacts| self.traffic.set_site_contacts(contacts));
+        needs_step |= failovers.is_some_and(|failovers| self.traffic.set_foreign_failovers(failovers));
+        for (site, workload, report) in failbacks {
+            self.traffic.set_failback_report(site, &workload, report);
+        }
+        if let Some(PeerDeletions { confirmed, held, undecided }) = deletions {
+            self.guard.postpone_deletions(undecided);
+            self.guard.follow_deletions(confirmed, held);
+        }
+        if let Some(RemoteChanges { state, entries }) = remote {
+            if state.holds != self.facts.model().reported.remote.holds {
+                self.guard.note_remote_change();
+            }
+            self.layers.set_reported_names(&state);
+            self.facts.set_remote(state, entries);
+        }
+        needs_step |= match drains {
+            Some(DrainSchedules::Shared(drains)) => self.traffic.set_shared_drains(Some(drains)),
+            Some(DrainSchedules::Local) => self.traffic.set_shared_drains(None),
+            None => false,
+        };
+        needs_step |= cordons.is_some_and(|cordons| self.facts.set_ordered_cordons(cordons));
+        needs_step
     }
 }
