@@ -14,7 +14,7 @@ const FRESH_PERIODS: u32 = 3;
 pub struct HealthOptions {
     /// Who maintains the status of KubeFedClusters.
     pub mode: HealthMode,
-    /// Time between two probes of a member's API server.
+    /// Longest time between the starts of two probes of a member's API server.
     pub period: Duration,
     /// Time limit of a probe.
     pub timeout: Duration,
@@ -79,9 +79,11 @@ impl HealthOptions {
         self.period.saturating_mul(FRESH_PERIODS)
     }
 
-    /// Returns the longest time that routine probes take to make a lost member unready.
+    /// Returns the longest time that routine probes take to make a lost member unready. Probes never overlap, or one
+    /// stall would count as several failures.
     pub fn until_unready(&self) -> Duration {
-        self.period.saturating_mul(self.failure_threshold).saturating_add(self.timeout)
+        let spacing = self.period.max(self.timeout);
+        spacing.saturating_mul(self.failure_threshold.max(1)).saturating_add(self.timeout)
     }
 
     /// Returns the longest time from the loss of a Ready member until it leaves the answers.

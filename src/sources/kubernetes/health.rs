@@ -63,6 +63,7 @@ pub(super) async fn follow(
         sender,
         signals: Arc::clone(&signals),
         outages,
+        started: Instant::now(),
         missed: 0,
         has_answered: false,
     };
@@ -94,7 +95,7 @@ pub(super) async fn follow(
                 }
                 None => {}
             }
-            let pause = prober.pause();
+            let next_start = prober.next_start();
             demand = tokio::select! {
                 changed = prober.session.wait_for(|session| session.epoch != epoch) => {
                     if changed.is_err() {
@@ -102,7 +103,7 @@ pub(super) async fn follow(
                     }
                     break;
                 }
-                () = tokio::time::sleep(pause) => break,
+                () = tokio::time::sleep_until(next_start) => break,
                 demand = next_demand(&signals) => Some(demand),
             };
         }
@@ -116,20 +117,23 @@ struct Prober {
     sender: Sender,
     signals: Arc<Signals>,
     outages: Outages,
+    /// When the last probe started.
+    started: Instant,
     /// How many probes in a row have not reached the member.
     missed: u32,
     has_answered: bool,
 }
 
 impl Prober {
-    /// Returns the time until the next routine probe.
-    fn pause(&self) -> Duration {
+    /// Returns when the next routine probe is due. The period counts from the start of the last one, so that timeouts do
+    /// not add to [`HealthOptions::until_unready`].
+    fn next_start(&self) -> Instant {
         // A member that has never answered has no readiness until the failure threshold is reached.
         if !self.has_answered && (1..self.options.failure_threshold).contains(&self.missed) {
-            return RENEWAL_PAUSE.min(self.options.period);
+            return Instant::now() + RENEWAL_PAUSE.min(self.options.period);
         }
-        // The period varies by up to a tenth, so that members are not all probed at once.
-        self.options.period.mul_f32(0.8) + jittered(self.options.period.mul_f32(0.3))
+        // The period is up to a twentieth shorter, so that members are not all probed at once.
+        self.started + self.options.period.mul_f32(0.9) + jittered(self.options.period / 10)
     }
 
     /// Counts missed probes. They may be the only sign of an outage, because a watch on a dead connection just waits.
@@ -147,6 +151,7 @@ impl Prober {
 
     /// Probes once and reports the outcome; `None` without a client.
     async fn probe(&mut self) -> Option<ProbeOutcome> {
+        self.started = Instant::now();
         let client = self.session.borrow().client.clone();
         let outcome = match &client {
             Some(client) => Some(probe(&self.name, client, self.options.timeout).await),

@@ -7,7 +7,10 @@ use mcdns_model::{
     member::HealthMode,
 };
 use serde_json::json;
-use support::api_server::{ApiServer, Fault, Resource};
+use support::{
+    api_server::{ApiServer, Fault, Resource},
+    random::Rng,
+};
 use tokio::time::{Instant, timeout_at};
 
 use crate::harness::{Federation, Observer, cluster};
@@ -90,13 +93,13 @@ fn writes(seconds: RangeInclusive<u64>, write: &Event) -> Vec<(u64, Event)> {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_closes_connections_is_unready_after_three_probes() {
     let events = [(1, Event::Fail(Fault::Cut)), (60, Event::Recover)];
-    follow(&federation(), &events, &[(READY, 0..=0), (UNREACHABLE, 28..=33), (READY, 60..=71)]).await;
+    follow(&federation(), &events, &[(READY, 0..=0), (UNREACHABLE, 28..=30), (READY, 60..=70)]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_drops_packets_is_unready_after_three_timeouts() {
     let events = [(1, Event::Fail(Fault::Hang)), (60, Event::Recover)];
-    follow(&federation(), &events, &[(READY, 0..=0), (UNREACHABLE, 37..=42), (READY, 60..=74)]).await;
+    follow(&federation(), &events, &[(READY, 0..=0), (UNREACHABLE, 31..=33), (READY, 60..=70)]).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -146,4 +149,28 @@ async fn after_a_failed_check_one_timeout_suffices() {
 async fn a_failed_check_that_the_api_server_survives_lowers_no_later_threshold() {
     let events = [(1, Event::CheckFails), (2, Event::Fail(Fault::Cut))];
     follow(&federation(), &events, &[(READY, 0..=0), (UNREACHABLE, 29..=34)]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_stated_time_is_an_upper_limit_and_one_stall_is_one_failure() {
+    let mut random = Rng::from_env();
+    for _ in 0..scale::cases(200) {
+        let mut federation = federation();
+        let mut seconds = |limit| Duration::from_secs(1 + random.below(limit) as u64);
+        let health = &mut federation.options.health;
+        health.period = seconds(6);
+        health.timeout = seconds(4);
+        health.failure_threshold = 2 + u32::from(seconds(2).as_secs() == 1);
+        let health = *health;
+        let mut observer = federation.observe();
+        observer.until("it is ready", |observer| readiness(observer).as_deref() == Some(READY)).await;
+        tokio::time::sleep(seconds(6000) / 1000).await;
+
+        let failed = Instant::now();
+        federation.member("us").fail("/", Fault::Hang);
+        observer.until("it is lost", |observer| readiness(observer).as_deref() == Some(UNREACHABLE)).await;
+        // The source pauses for some milliseconds between two batches.
+        let limits = health.timeout * health.failure_threshold..=health.until_unready() + Duration::from_millis(20);
+        assert!(limits.contains(&failed.elapsed()), "{:?} with {health:?}", failed.elapsed());
+    }
 }
