@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, iter::successors, net::IpAddr, sync::Arc};
 
 use mcdns_dns::OwnerName;
 use mcdns_model::{
-    ClusterName,
+    ClusterName, Timestamp,
     member::CheckState,
     steering::Target,
     traffic::{AddressVerdict, CheckUrl, Probe},
@@ -49,7 +49,7 @@ impl Engine {
         };
         let result = review.evaluate(&self.inspect(), member, &before.url);
         let (state, reason) = result.unwrap_or_else(|reason| (CheckState::Invalid, reason));
-        let check = before.after(state, reason);
+        let check = before.after(state, reason, self.facts.now().unwrap_or(Timestamp(0)));
         self.facts.set_check(member, check);
         review
     }
@@ -65,7 +65,7 @@ impl Engine {
             let check = self.facts.clusters().states.get(name).and_then(|state| state.check.as_ref());
             if let Some(check) = check.filter(|check| matches!(check.state, CheckState::Passing | CheckState::Pending))
             {
-                self.facts.set_check(name, check.after(CheckState::Failing, String::new()));
+                self.facts.set_check(name, check.after(CheckState::Failing, String::new(), Timestamp(0)));
             }
         }
     }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::Timestamp;
+
 /// What the probes of a member's check say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CheckState {
@@ -26,8 +28,8 @@ pub struct ClusterCheck {
     pub state: CheckState,
     /// Why it fails, is unknown or is invalid.
     pub reason: String,
-    /// Whether it has turned from passing to failing. A URL that has never passed may be a typo.
-    pub has_turned: bool,
+    /// When it turned from passing to failing. A URL that has never passed may be a typo.
+    pub turned_at: Option<Timestamp>,
 }
 
 impl CheckState {
@@ -49,19 +51,22 @@ impl CheckState {
 impl ClusterCheck {
     /// Returns the `previous` check if it has this URL, and otherwise a pending one.
     pub fn of(url: &Arc<str>, previous: Option<&Self>) -> Self {
-        let pending =
-            || Self { url: url.clone(), state: CheckState::Pending, reason: String::new(), has_turned: false };
+        let pending = || Self { url: url.clone(), state: CheckState::Pending, reason: String::new(), turned_at: None };
         previous.filter(|previous| previous.url == *url).cloned().unwrap_or_else(pending)
     }
 
     /// Returns the check after a result. A load balancer's addresses change, so a verdict stays while new ones await
     /// their first probe.
     #[must_use]
-    pub fn after(&self, state: CheckState, reason: String) -> Self {
+    pub fn after(&self, state: CheckState, reason: String, now: Timestamp) -> Self {
         if state == CheckState::Pending && matches!(self.state, CheckState::Passing | CheckState::Failing) {
             return self.clone();
         }
-        let has_turned = state == CheckState::Failing && (self.has_turned || self.state == CheckState::Passing);
-        Self { url: self.url.clone(), state, reason, has_turned }
+        let turned_at = match (self.state, state) {
+            (CheckState::Passing, CheckState::Failing) => Some(now),
+            (_, CheckState::Failing) => self.turned_at,
+            _ => None,
+        };
+        Self { url: self.url.clone(), state, reason, turned_at }
     }
 }

@@ -18,6 +18,9 @@
 //! | True | `Ready` | `Ready` | `Returning` for one grace period, then `Ready` |
 //! | Otherwise | `InGrace`, then `GraceOver` | `KeptByCheck` for 24 hours | `CheckFailed` |
 //!
+//! The grace period of `Returning` starts when the member becomes Ready. If the check turns to failing within it, it starts
+//! again, because Kubernetes needs most of it to notice dead nodes.
+//!
 //! A cordon overrides both tables. A Remedy of Karmada counts as an outage whose grace period is over, whatever the check
 //! says. So if it applies to all clusters, their names still keep their addresses.
 
@@ -173,7 +176,11 @@ impl<'a> Evidence<'a> {
         options: &HealthOptions,
         now: Option<Timestamp>,
     ) -> ClusterPhase {
-        let grace_end = since.map(|since| since.plus_seconds(options.grace_seconds));
+        let mut grace_end = since.map(|since| since.plus_seconds(options.grace_seconds));
+        let turned_at = self.check.and_then(|check| check.turned_at);
+        if since < turned_at && turned_at < grace_end {
+            grace_end = turned_at.map(|at| at.plus_seconds(options.grace_seconds));
+        }
         match (self.check_state(), pending(grace_end, now)) {
             (Some(CheckState::Failing), Some(until)) => ClusterPhase::Returning { until },
             _ => ClusterPhase::Ready,
@@ -204,7 +211,7 @@ impl<'a> Evidence<'a> {
     }
 
     fn has_check_turned(&self) -> bool {
-        self.check.is_some_and(|check| check.has_turned)
+        self.check.is_some_and(|check| check.turned_at.is_some())
     }
 }
 

@@ -165,6 +165,24 @@ fn a_failing_check_keeps_a_member_out_after_its_api_server_returns(#[case] faili
     assert!(!federation.has_problem(Reason::ClusterNotReady));
 }
 
+#[rstest]
+#[case::soon_after_the_return(32, "A 2")]
+#[case::long_after_it(60, "A 1 2")]
+fn a_member_whose_check_fails_anew_stays_out_for_a_whole_grace_period(#[case] second: i64, #[case] expected: &str) {
+    let mut federation = with_checks();
+    federation.lose_api_server("a");
+    federation.regain_api_server("a");
+    federation.fail(&[]);
+    federation.wait_until(second);
+    federation.fail(&["10.1.0.1"]);
+    for later in [0, 30, 59] {
+        federation.wait_until(second + later);
+        assert_eq!(federation.content(""), expected, "{later} s later");
+    }
+    federation.wait_until(second + 60);
+    assert_eq!(federation.content(""), "A 1 2");
+}
+
 #[test]
 fn a_returning_member_answers_if_no_other_can() {
     let mut federation = with_checks();

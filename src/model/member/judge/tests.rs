@@ -20,7 +20,7 @@ fn written(status: ConditionStatus, since: Option<i64>) -> ClusterFact {
 /// A check that has had these results.
 fn check(results: &[CheckState]) -> ClusterCheck {
     let first = ClusterCheck::of(&"http://192.0.2.1/".into(), None);
-    results.iter().fold(first, |check, state| check.after(*state, String::new()))
+    results.iter().fold(first, |check, state| check.after(*state, String::new(), second(100)))
 }
 
 fn phase(evidence: Evidence<'_>, now: i64) -> ClusterPhase {
