@@ -168,7 +168,7 @@ pub const CRANE: Tool = Tool {
     conda: Some(("crane", "0.21.6")),
 };
 /// The last release of mcdns, for upgrade tests.
-pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "13779453", recipe: Recipe::Commit, conda: None };
+pub const LAST_RELEASE: Tool = Tool { name: "mcdns", version: "fad0e599", recipe: Recipe::Commit, conda: None };
 
 /// An external program at a pinned version.
 #[derive(Debug)]

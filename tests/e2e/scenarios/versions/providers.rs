@@ -23,7 +23,7 @@ use serde_json::json;
 use super::{ask_if_serving, until_unchanged, written};
 use crate::{
     common::{GLOBAL, ONE, TWO, galactic},
-    publishing::{hold_three_deletions, until_publishers_hold},
+    publishing::{count_texts, hold_three_deletions, until_publishers_hold},
     site_proofs::monitor::Monitor,
 };
 
@@ -50,9 +50,11 @@ fn an_upgrade_under_query_load_denies_no_name_at_any_moment() {
     until_writes_end(&world, &providers, &first);
     let mut second = start();
     second.until_ready();
-    let [mut names, in_webhook] = providers.contents().map(|content| content.names());
+    assert_defaults(&providers.contents());
+    let writes = count_writes(&providers);
+    let [names, in_webhook] = providers.contents().map(|content| content.names());
     assert_eq!(names, in_webhook);
-    for name in [GLOBAL, DISCOVERED, DATABASE, MIXED, FALLBACK, SHOP] {
+    for name in [GLOBAL, DISCOVERED, DATABASE, MIXED, FALLBACK, IDLE, SHOP] {
         assert!(names.contains(name), "{name} is not among {names:#?}");
     }
     let (monitor, answers) = monitor_queries([first.server, second.server], names.clone());
@@ -68,21 +70,18 @@ fn an_upgrade_under_query_load_denies_no_name_at_any_moment() {
     first.revive();
     first.until_ready();
     until_writes_end(&world, &providers, &second);
-    assert_current_defaults(&providers.contents());
+    assert_eq!(count_writes(&providers), writes, "no default differs, so nothing is rewritten");
 
-    // The new version has nothing to rewrite when another of its replicas takes over.
-    let rewritten = count_writes(&providers);
+    // Another replica of the new version takes over.
     first.stop();
     first.replace(&new);
     first.until_ready();
     second.stop();
     until_writes_end(&world, &providers, &first);
-    assert_eq!(count_writes(&providers), rewritten);
+    assert_eq!(count_writes(&providers), writes);
 
     assert_eq!(monitor.finish(), Ok(()));
     assert!(answers.load(Ordering::Relaxed) > 1000, "only {answers:?} queries were answered");
-    // The regional names of `IDLE` may have led nowhere, and their CNAMEs must make room for addresses.
-    names.insert(IDLE.to_owned());
     for (publisher, history) in PUBLISHERS.into_iter().zip(providers.histories()) {
         for (before, after) in history.iter().zip(&history[1..]) {
             let lost = &before.names() - &after.names();
@@ -92,7 +91,7 @@ fn an_upgrade_under_query_load_denies_no_name_at_any_moment() {
 }
 
 #[test]
-fn the_other_version_does_not_fight_over_the_hold_of_a_publisher() {
+fn both_versions_keep_the_hold_of_a_publisher() {
     let (world, providers) = (galactic(), Providers::start());
     let mut new = hold_three_deletions(&world, &providers);
     let mut old = providers.configure(Wanted::new(&world)).program(&programs::other_version()).start();
@@ -100,19 +99,29 @@ fn the_other_version_does_not_fight_over_the_hold_of_a_publisher() {
     until_holds_are_quiet(&world);
     until_publishers_hold(&world, &new);
 
-    // The other version takes over the lease, and then the state directory.
+    // The other version takes over the leader lease.
     new.stop();
     until_equal("the other version leads", &Some(1.0), || old.metric("mcdns_leader", ""));
+    until_publishers_hold(&world, &old);
     new.revive();
     new.until_ready();
     until_holds_are_quiet(&world);
+
+    // The new version takes it back.
+    old.stop();
+    until_equal("the new version leads", &Some(1.0), || new.metric("mcdns_leader", ""));
+    until_publishers_hold(&world, &new);
+
+    // The other version takes over the state directory.
     new.stop();
     new.replace(&programs::other_version());
     new.until_ready();
     new.until_page("/api/v1/findings", |code, findings| code == 200 && !findings.contains("state-damaged"));
+    until_publishers_hold(&world, &new);
+    assert_eq!(count_texts(&providers), [10; 2]);
 }
 
-/// The usual federation, and a name for each default that differs from 0.1.6.
+/// The usual federation, and names whose records at a provider depend on a default.
 fn federation() -> World {
     let world = galactic();
     let (host, first, second) = (world.host(), world.api(1), world.api(2));
@@ -141,8 +150,8 @@ fn federation() -> World {
     world
 }
 
-/// Asserts that the providers have what this version publishes for [`federation`].
-fn assert_current_defaults(contents: &[Content; 2]) {
+/// Asserts that the providers have what both versions publish for [`federation`].
+fn assert_defaults(contents: &[Content; 2]) {
     let [route53, _] = contents;
     assert_eq!(route53.resolve(MIXED, "A"), [ONE.to_owned()].into());
     for content in contents {
