@@ -173,6 +173,8 @@ reasons! {
         ForeignWriter = "foreign-writer" [event: Unlisted("ForeignWriter")],
         /// The token of a member was not renewed.
         TokenRenewalFailed = "token-renewal-failed" [event: Unlisted("TokenRenewalFailed")],
+        /// The stored certificate authority of a member expires within a year.
+        MemberCaExpiring = "member-ca-expiring" [topic: Members],
     }
     WrongObject {
         /// A new policy, or an edit of a policy or a Drain, is refused, because a reference or client rule matches nothing.

@@ -320,7 +320,9 @@ impl Connector {
         // recognised before it is read.
         self.identify(&access.client, access.server).await;
         let mut clients = self.common.clients.write().unwrap_or_else(PoisonError::into_inner);
-        clients.insert(Arc::clone(&self.name), MemberClient { client: access.client.clone(), secret, validity: None });
+        let member =
+            MemberClient { client: access.client.clone(), secret, validity: None, authority: access.authority };
+        clients.insert(Arc::clone(&self.name), member);
         drop(clients);
         if self.digest.replace(access.digest).is_some() {
             tracing::info!(cluster = &*self.name, "the client of a member was recreated");

@@ -19,12 +19,18 @@ use kube::{
     config::{AuthInfo, ExecConfig},
 };
 use mcdns_config::TokenFile;
-use mcdns_crds::has_valid_port;
+use mcdns_crds::{has_valid_port, token::Validity};
 use mcdns_kube_client::{client_with, kubeconfig::parse, proxy, tls};
 use mcdns_model::{Inventory, collections::SortedMap, discovery::InventoryOptions, text};
 use tower::BoxError;
 
-use super::{argocd, credentials::eks, kubeconfig, member_spec::ConnectionSettings, resource::escape};
+use super::{
+    argocd,
+    credentials::{authority, eks},
+    kubeconfig,
+    member_spec::ConnectionSettings,
+    resource::escape,
+};
 
 /// Time limit for connecting, including TLS. It equals the default timeout of a health probe.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -41,6 +47,8 @@ pub(super) struct BuiltClient {
     pub(super) server: u64,
     /// If the token comes from a file: what to check if the server rejects it.
     pub(super) token_file_help: Option<Arc<str>>,
+    /// The validity of the stored certificate authority, if the client verifies the server with one.
+    pub(super) authority: Option<Validity>,
 }
 
 /// Where the credential of a member comes from.
@@ -73,12 +81,18 @@ impl ClientConfig {
 impl BuiltClient {
     /// Reuses the host's client, for a member that is the host.
     pub(super) fn of_host(host: &Client) -> Self {
-        Self { client: host.clone(), digest: digest(&"host"), server: digest(&"host"), token_file_help: None }
+        Self {
+            client: host.clone(),
+            digest: digest(&"host"),
+            server: digest(&"host"),
+            token_file_help: None,
+            authority: None,
+        }
     }
 
     /// Wraps the client of a kubeconfig context with this server.
     pub(super) fn of_context(client: Client, server: &str) -> Self {
-        Self { client, digest: digest(&server), server: digest(&server), token_file_help: None }
+        Self { client, digest: digest(&server), server: digest(&server), token_file_help: None, authority: None }
     }
 
     /// Creates a client that uses Karmada's cluster proxy.
@@ -92,15 +106,17 @@ impl BuiltClient {
                 Ok::<_, BoxError>(karmada.send(request).await?)
             }
         });
-        Self { client: Client::new(service, "default"), digest: server, server, token_file_help: None }
+        Self { client: Client::new(service, "default"), digest: server, server, token_file_help: None, authority: None }
     }
 }
 
 /// Makes the client of a member.
 pub(super) fn build(prepared: ClientConfig) -> Result<BuiltClient, String> {
     let ClientConfig { config, disabled_checks, digest, server, token_file_help, .. } = prepared;
+    let bundle = config.root_cert.as_deref().filter(|_| !config.accept_invalid_certs);
+    let authority = bundle.and_then(authority::validity_of_bundle);
     let client = client_with(config, disabled_checks).map_err(|error| format!("no client can be made: {error}"))?;
-    Ok(BuiltClient { client, digest, server, token_file_help })
+    Ok(BuiltClient { client, digest, server, token_file_help, authority })
 }
 
 /// Builds the client configuration of a member. The error says what to correct.

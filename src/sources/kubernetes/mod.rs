@@ -149,6 +149,8 @@ struct MemberClient {
     secret: Option<String>,
     /// Validity of the token in that Secret, if it expires.
     validity: Option<Validity>,
+    /// Validity of the certificate authority that verifies its API server, if one is stored.
+    authority: Option<Validity>,
 }
 
 /// The running watches; dropping it ends them.
@@ -313,6 +315,12 @@ impl Handle {
     pub fn member_tokens(&self) -> Vec<(ClusterName, Validity)> {
         let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
         clients.iter().filter_map(|(name, member)| Some((name.clone(), member.validity?))).collect()
+    }
+
+    /// Returns the validity period of each member's stored certificate authority.
+    pub fn member_authorities(&self) -> Vec<(ClusterName, Validity)> {
+        let clients = self.clients.0.read().unwrap_or_else(PoisonError::into_inner);
+        clients.iter().filter_map(|(name, member)| Some((name.clone(), member.authority?))).collect()
     }
 }
 

@@ -1,5 +1,6 @@
 //! The ways in which mcdns authenticates to a member. Each knows when its token must be replaced.
 
+pub(super) mod authority;
 mod context;
 pub(super) mod eks;
 mod stored_token;

@@ -330,3 +330,25 @@ async fn a_failed_check_causes_one_probe_unless_another_controller_writes_health
         assert_eq!(federation.member("us").requests("/readyz"), before + probes);
     }
 }
+
+#[tokio::test]
+async fn the_stored_authority_that_expires_last_counts() {
+    let authority = |year| {
+        let mut parameters = rcgen::CertificateParams::default();
+        parameters.not_before = rcgen::date_time_ymd(2020, 1, 1);
+        parameters.not_after = rcgen::date_time_ymd(year, 1, 1);
+        parameters.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem()
+    };
+    let federation = Federation::new(&["us"]);
+    let mut observer = federation.observe();
+    for (bundle, expected) in
+        [(authority(2030), "2030-01-01T00:00:00Z"), (authority(2060) + &authority(2030), "2060-01-01T00:00:00Z")]
+    {
+        let mut object = cluster("us");
+        object["spec"]["caBundle"] = json!(data_encoding::BASE64.encode(bundle.as_bytes()));
+        federation.host.put(object);
+        while observer.handle.member_authorities().first().is_none_or(|(_, ca)| ca.expires.to_string() != expected) {
+            observer.next().await;
+        }
+    }
+}
