@@ -79,6 +79,11 @@ pub(crate) struct Table {
     replicas: Vec<Replica>,
     /// Probes whose result the runtime does not have yet.
     changed: HashSet<ProbeId>,
+    /// Probes whose latest attempts contradict their verdict. The runtime learns of them only together with a result, so
+    /// that a single lost packet causes no work there.
+    in_doubt: HashSet<ProbeId>,
+    /// Those of them that the runtime knows of.
+    reported_doubts: HashSet<ProbeId>,
     /// Only `protocols` and `peers` are kept here; the other statistics are counted on demand.
     pub(crate) totals: Statistics,
     /// The shortest interval among all probes, as of the last [`Table::review`].
@@ -113,6 +118,8 @@ impl Table {
             entries: SortedMap::new(),
             replicas: Vec::new(),
             changed: HashSet::new(),
+            in_doubt: HashSet::new(),
+            reported_doubts: HashSet::new(),
             totals: Statistics::default(),
             shortest_interval: None,
         }
@@ -147,6 +154,8 @@ impl Table {
     pub(crate) fn remove(&mut self, id: ProbeId) {
         self.entries.remove(&id);
         self.changed.remove(&id);
+        self.in_doubt.remove(&id);
+        self.reported_doubts.remove(&id);
     }
 
     /// Takes the outcome of an attempt that has just ended.
@@ -159,6 +168,11 @@ impl Table {
         if entry.tracker.record(outcome, &entry.probe.check, now)
             && entry.decide(id, self.vantage_point.as_ref(), &self.replicas, now)
         {
+            self.changed.insert(id);
+        }
+        if entry.result.is_some() && entry.tracker.attempts_to_decide(&entry.probe.check, false) > 0 {
+            self.in_doubt.insert(id);
+        } else if self.in_doubt.remove(&id) && self.reported_doubts.remove(&id) {
             self.changed.insert(id);
         }
     }
@@ -233,10 +247,15 @@ impl Table {
                 flags.redirected.insert(entry.probe.clone());
             }
         }
+        let doubted = self.in_doubt.iter().filter_map(|id| self.entries.get(id));
+        flags.in_doubt.extend(doubted.map(|entry| entry.probe.clone()));
         flags
     }
 
     pub(crate) fn take_changes(&mut self) -> Vec<(Probe, ProbeResult)> {
+        if self.has_changes() {
+            self.reported_doubts.clone_from(&self.in_doubt);
+        }
         let entries = self.changed.drain().filter_map(|id| self.entries.get(&id));
         entries.filter_map(|entry| Some((entry.probe.clone(), entry.result.clone()?))).collect()
     }
@@ -459,6 +478,22 @@ mod tests {
             assert_eq!(table.changed_flags().redirected.len(), flagged);
             assert_eq!(changes(&mut table), vec![(Passing, 1); results]);
         }
+    }
+
+    #[test]
+    fn a_doubt_is_reported_only_with_a_result_and_then_its_end_is_too() {
+        let (now, id) = (Instant::now(), ProbeId::of(&key()));
+        let mut table = server("a", PASS, now);
+        let other = add_variant(&mut table);
+        table.take_changes();
+        for outcome in [FAIL, PASS, FAIL] {
+            table.record(id, outcome, Duration::ZERO, now);
+            assert!(!table.has_changes());
+        }
+        (0..3).for_each(|_| table.record(other, FAIL, Duration::ZERO, now));
+        assert_eq!((table.changed_flags().in_doubt, changes(&mut table)), ([key()].into(), vec![(Failing, 1)]));
+        table.record(id, PASS, Duration::ZERO, now);
+        assert_eq!((table.changed_flags().in_doubt, changes(&mut table)), ([].into(), vec![(Passing, 1)]));
     }
 
     fn add_variant(table: &mut Table) -> ProbeId {

@@ -24,6 +24,8 @@ use crate::{
 struct Review {
     /// Everything that it has read. The check is reviewed again when one of these changes.
     inputs: BTreeSet<CheckInput>,
+    /// Whether an address passes, and is not in doubt.
+    has_sure_pass: bool,
 }
 
 impl Engine {
@@ -49,7 +51,8 @@ impl Engine {
         };
         let result = review.evaluate(&self.inspect(), member, &before.url);
         let (state, reason) = result.unwrap_or_else(|reason| (CheckState::Invalid, reason));
-        let check = before.after(state, reason, self.facts.now().unwrap_or(Timestamp(0)));
+        let mut check = before.after(state, reason, self.facts.now().unwrap_or(Timestamp(0)));
+        check.is_in_doubt = state == CheckState::Passing && !review.has_sure_pass;
         self.facts.set_check(member, check);
         review
     }
@@ -95,6 +98,8 @@ impl Review {
             return (CheckState::Unknown, format!("{socket}: {refusal}"));
         }
         let result = traffic.probes().result(&probe).map(|result| (result.verdict, &result.reason));
+        self.has_sure_pass |=
+            matches!(result, Some((AddressVerdict::Passing, _))) && !traffic.probes().in_doubt().contains(&probe);
         self.inputs.insert(CheckInput::Probe(probe));
         match result {
             Some((AddressVerdict::Passing, _)) => (CheckState::Passing, String::new()),

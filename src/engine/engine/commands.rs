@@ -74,8 +74,10 @@ impl Engine {
         now: Option<Timestamp>,
     ) -> Update {
         self.facts.advance_clock(now);
-        let concerns_members = results.iter().any(|(probe, _)| self.traffic.probes().is_for_member(probe));
-        self.checks.note(results.iter().map(|(probe, _)| CheckInput::Probe(probe.clone())));
+        let doubts = self.traffic.probes().in_doubt().symmetric_difference(&flags.in_doubt);
+        let changed: Vec<Probe> = results.iter().map(|(probe, _)| probe).chain(doubts).cloned().collect();
+        let concerns_members = changed.iter().any(|probe| self.traffic.probes().is_for_member(probe));
+        self.checks.note(changed.into_iter().map(CheckInput::Probe));
         let (touched, reason) = self.traffic.apply_probes(results, flags);
         let update = if concerns_members {
             let has_new_hosts = self.review_checks();

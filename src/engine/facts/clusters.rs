@@ -12,7 +12,7 @@ use std::{
 use mcdns_model::{
     ClusterFact, ClusterName, Locality, Object, Resource, ResourceKind, Timestamp,
     collections::SortedMap,
-    member::{CheckState, ClusterCheck, ClusterPhase, Conditions, Evidence, Health, Judgement},
+    member::{CheckState, ClusterCheck, ClusterPhase, Conditions, Evidence, Health, Judgement, RecentChange, Sibling},
     site::SiteName,
 };
 use mcdns_zone::Levels;
@@ -38,6 +38,12 @@ pub struct ClusterState {
     pub(crate) unready_since: Option<Timestamp>,
     /// See [`Judgement::wants_probe`].
     wants_probe: bool,
+    /// See [`Judgement::is_suspected`].
+    is_suspected: bool,
+    /// See [`Judgement::change`].
+    pub(crate) change: Option<RecentChange>,
+    /// See [`Judgement::next`].
+    next: Option<Timestamp>,
     /// Whether its targets are used in answers, given its health, its check and its cordon.
     pub phase: ClusterPhase,
     /// The member's check, if it has one.
@@ -97,6 +103,11 @@ impl ClusterState {
         self.health != Health::Ready || self.phase.is_withdrawn()
     }
 
+    /// Returns it as one member of a workload.
+    pub(crate) fn sibling(&self, can_serve: bool, passes: Option<bool>) -> Sibling {
+        Sibling { phase: self.phase, change: self.change, is_suspected: self.is_suspected, can_serve, passes }
+    }
+
     pub(crate) fn check_state(&self) -> Option<CheckState> {
         self.check.as_ref().map(|check| check.state)
     }
@@ -119,6 +130,8 @@ impl ClusterState {
     /// Whether the records that use this cluster compute to the same result with either state.
     fn is_equivalent_for_records(&self, other: &Self) -> bool {
         discriminant(&self.phase) == discriminant(&other.phase)
+            && self.is_suspected == other.is_suspected
+            && self.change.map(|change| change.before) == other.change.map(|change| change.before)
             && self.locality == other.locality
             && self.observed == other.observed
             && self.twins == other.twins
@@ -146,10 +159,24 @@ impl Clusters {
             let previous_check = before.and_then(|state| state.check.as_ref());
             let check = cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check));
             let first_unready = self.first_unready.remove(name);
-            let evidence = Evidence { check: check.as_ref(), is_cordoned: cordoned, first_unready, ..evidence };
-            let Judgement { conditions, health, phase, since, first_unready, unready_since, wants_probe } =
-                evidence.judge(&options.health, now);
-            debug_assert!(phase.end().is_none_or(|end| now < Some(end)), "{name}: {phase:?} would end at once");
+            let judged =
+                before.filter(|state| state.conditions.ready.is_some() && !state.fact().is_under_traffic_control);
+            let previous = judged.map(|state| (state.phase, state.change));
+            let evidence =
+                Evidence { check: check.as_ref(), is_cordoned: cordoned, first_unready, previous, ..evidence };
+            let Judgement {
+                conditions,
+                health,
+                phase,
+                since,
+                first_unready,
+                unready_since,
+                wants_probe,
+                is_suspected,
+                change,
+                next,
+            } = evidence.judge(&options.health, now);
+            debug_assert!(next.is_none_or(|next| now < Some(next)), "the judgement of {name} would end at once");
             self.first_unready.extend(first_unready.map(|time| (name.clone(), time)));
             if wants_probe && !before.is_some_and(|state| state.wants_probe) {
                 self.wanted_probes.insert(name.clone());
@@ -171,6 +198,9 @@ impl Clusters {
                 since,
                 unready_since,
                 wants_probe,
+                is_suspected,
+                change,
+                next,
                 phase,
                 check,
                 cordoned,
@@ -197,9 +227,9 @@ impl Clusters {
         (changed, levels_changed)
     }
 
-    /// When the first phase ends, or a changed check must be applied.
+    /// When the first judgement ends, or a changed check must be applied.
     pub(super) fn next_deadline(&self) -> Option<Timestamp> {
-        self.states.values().filter_map(|state| state.phase.end()).chain(self.refresh_at).min()
+        self.states.values().filter_map(|state| state.next).chain(self.refresh_at).min()
     }
 }
 

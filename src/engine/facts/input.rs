@@ -134,7 +134,7 @@ impl Facts {
     /// Stores the result of a member's check. A new state applies with the next batch, which is then due at once.
     pub(crate) fn set_check(&mut self, name: &ClusterName, check: ClusterCheck) {
         let Some(state) = self.clusters.states.get_mut(name) else { return };
-        if state.check_state() != Some(check.state) {
+        if state.check.as_ref().is_none_or(|old| (old.state, old.is_in_doubt) != (check.state, check.is_in_doubt)) {
             self.clusters.refresh_at = self.now.map(|now| Timestamp(now.0.saturating_add(1)));
             self.staged.insert(Touched::Cluster(name.clone()));
         }

@@ -5,11 +5,18 @@
 //! other cluster become one of the zone's [`Views`]. The zone exists only once the default cluster has been read: an
 //! empty one would deny every name, and secondaries would transfer it.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use mcdns_dns::{OwnerName, RecordType, Rrset, Soa, Ttl, rdata_target};
 use mcdns_model::{
-    ClusterName, NamespacedName, collections::CollectBTree as _, discovery::ClusterSetOptions, member::ClusterPhase,
+    ClusterName, NamespacedName,
+    collections::CollectBTree as _,
+    discovery::ClusterSetOptions,
+    member::{ClusterPhase, phases_together},
+    traffic::BestCluster,
 };
 use mcdns_zone::{Entry, ViewState, Views, ZonePatch};
 
@@ -134,8 +141,14 @@ impl Context<'_> {
         rrsets: Vec<Rrset>,
     ) -> Vec<Rrset> {
         let Some(exporters) = import.shared.get(name).filter(|all| all.len() > 1) else { return rrsets };
-        let rank = |cluster: &ClusterName| match self.facts.clusters().states.get(cluster).map(|one| one.phase) {
+        let states = &self.facts.clusters().states;
+        let members: Vec<_> = exporters.iter().filter_map(|(cluster, _)| states.get_key_value(cluster)).collect();
+        let phases = phases_together(&members.iter().map(|(_, state)| state.sibling(true, None)).collect::<Vec<_>>());
+        let best_cluster = phases.iter().map(|phase| BestCluster::of_phase(*phase)).min().unwrap_or_default();
+        let phase_of: BTreeMap<_, _> = members.iter().map(|(cluster, _)| *cluster).zip(phases).collect_btree();
+        let rank = |cluster: &ClusterName| match phase_of.get(cluster).copied() {
             Some(ClusterPhase::Cordoned) => 2,
+            Some(ClusterPhase::GraceOver) if best_cluster.trusts(ClusterPhase::GraceOver) => 0,
             Some(phase) if phase.is_withdrawn() => 1,
             _ => 0,
         };

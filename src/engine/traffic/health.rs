@@ -6,6 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    slice,
     sync::Arc,
     time::Duration,
 };
@@ -70,9 +71,57 @@ impl Evaluator<'_> {
                 held_down.push(probe.address);
             }
         }
+        self.await_others(rules, &mut verdicts, &view);
         view.addresses = verdicts;
         view.lift_hold_downs(decider, &held_down);
         OwnHealth { view, kept_failing, unprobed, held_down, published }
+    }
+
+    /// Returns for each pool whether any of its addresses passes the policy's check; `None` unless one does, or all fail.
+    pub(super) fn passing_pools(&self, rules: &Rules<'_>, pools: &[&mut Pool]) -> Vec<Option<bool>> {
+        let probes: Vec<_> = pools.iter().map(|pool| probes_of(rules.check.as_ref(), slice::from_ref(pool))).collect();
+        let results = probes
+            .iter()
+            .flatten()
+            .filter_map(|probe| Some((probe.address, self.traffic.probes.result(probe)?.verdict)));
+        let mut verdicts = results.collect_btree();
+        if let Some(tracked) = self.layer.tracked.get(rules.key) {
+            self.await_others(rules, &mut verdicts, &tracked.health);
+        }
+        let passes = |probes: &BTreeSet<Probe>| {
+            let has = |probe: &Probe, verdict| verdicts.get(&probe.address) == Some(&verdict);
+            if probes.iter().any(|probe| has(probe, AddressVerdict::Passing)) {
+                return Some(true);
+            }
+            let all_fail = !probes.is_empty() && probes.iter().all(|probe| has(probe, AddressVerdict::Failing));
+            all_fail.then_some(false)
+        };
+        probes.iter().map(passes).collect()
+    }
+
+    /// Keeps the `previous` verdicts while all addresses may be failing together, or returning together. Each has its own
+    /// timer, so the order in which they reach a threshold means nothing.
+    fn await_others(&self, rules: &Rules<'_>, verdicts: &mut BTreeMap<IpAddr, AddressVerdict>, previous: &HealthView) {
+        use AddressVerdict::{Failing, Passing};
+        let Some(check) = &rules.check else { return };
+        let is_in_doubt =
+            |address| self.traffic.probes.in_doubt().contains(&Probe { address, check: Arc::clone(check) });
+        let with =
+            |wanted| verdicts.iter().filter(move |(_, verdict)| **verdict == wanted).map(|(address, _)| *address);
+        let had_passing = previous.addresses.values().any(|verdict| *verdict == Passing);
+        let (waits, kept) = if had_passing {
+            (with(Passing).next().is_some() && with(Passing).all(is_in_doubt), Passing)
+        } else {
+            (with(Failing).any(is_in_doubt), Failing)
+        };
+        if !waits {
+            return;
+        }
+        for (address, verdict) in verdicts {
+            if verdict.is_decided() && previous.verdict(*address) == kept {
+                *verdict = kept;
+            }
+        }
     }
 
     /// Computes the active tiers among the pools of an audience. Also returns when its next failback delay ends.

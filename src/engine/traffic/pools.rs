@@ -12,7 +12,7 @@ use mcdns_model::{
     discovery::SourceKind,
     export::{EndpointCount, Export},
     level_label,
-    member::ClusterPhase,
+    member::{ClusterPhase, phases_together},
     report::UnknownList,
     steering::{ClusterTarget, LoadBalancer, Loopback, Target},
     traffic::{
@@ -102,7 +102,25 @@ impl<'a> Evaluator<'a> {
                 pools.push(ClusterPool { pool, load_balancer, is_listed: is_own || lists_all, is_candidate });
             }
         }
+        self.await_siblings(rules, &mut pools);
         pools
+    }
+
+    /// Gives the pools of clusters that have just left or returned their previous phase, if the others may follow.
+    fn await_siblings(&self, rules: &Rules<'_>, pools: &mut [ClusterPool]) {
+        let states = &self.facts.clusters().states;
+        if !pools.iter().any(|one| states[&one.pool.name].change.is_some()) {
+            return;
+        }
+        // A pool with an exclusion gets no traffic in any phase.
+        let pools: Vec<&mut Pool> =
+            pools.iter_mut().map(|one| &mut one.pool).filter(|pool| pool.exclusion.is_none()).collect();
+        let checked = pools.iter().zip(self.passing_pools(rules, &pools));
+        let siblings = checked.map(|(pool, passes)| states[&pool.name].sibling(!pool.backends.are_down(), passes));
+        let phases = phases_together(&siblings.collect::<Vec<_>>());
+        for (pool, phase) in pools.into_iter().zip(phases) {
+            pool.phase = phase;
+        }
     }
 
     fn cluster_pool(

@@ -26,6 +26,8 @@ pub(crate) struct Probes {
     changed: BTreeSet<Probe>,
     /// The probes that the checks of members use.
     of_members: BTreeSet<Probe>,
+    /// See [`ProbeFlags::in_doubt`].
+    in_doubt: BTreeSet<Probe>,
 }
 
 #[derive(Debug, Default)]
@@ -46,6 +48,10 @@ impl Probes {
 
     pub(crate) fn is_held_down(&self, key: &Probe) -> bool {
         self.states.get(key).is_some_and(|probe| probe.is_held_down)
+    }
+
+    pub(crate) fn in_doubt(&self) -> &BTreeSet<Probe> {
+        &self.in_doubt
     }
 
     pub(crate) fn is_for_member(&self, key: &Probe) -> bool {
@@ -110,6 +116,10 @@ impl Traffic {
     ) -> (SortedSet<Touched>, String) {
         let mut records = SortedSet::new();
         let mut reasons = Vec::new();
+        let doubted = std::mem::replace(&mut self.probes.in_doubt, flags.in_doubt.clone());
+        for probe in doubted.difference(&flags.in_doubt).filter_map(|key| self.probes.states.get(key)) {
+            records.extend(probe.users.iter().map(|(record, _)| Touched::Record(record.clone())));
+        }
         for (key, result) in results {
             let Some(probe) = self.probes.states.get_mut(&key) else { continue };
             let was_held_down = std::mem::replace(&mut probe.is_held_down, flags.held_down.contains(&key));
@@ -122,17 +132,20 @@ impl Traffic {
             }
             probe.result = Some(result);
         }
-        let reason = reasons.iter().min().map_or_else(String::new, |(_, target, verdict)| {
-            let what = match verdict {
-                AddressVerdict::Passing => "passes its health check",
-                AddressVerdict::Failing => "fails its health check",
-                AddressVerdict::Pending | AddressVerdict::Unknown => "cannot be probed",
-            };
-            match reasons.len() - 1 {
-                0 => format!("{target} {what}"),
-                more => format!("{target} {what}, and {more} more"),
-            }
-        });
+        let reason = reasons.iter().min().map_or_else(
+            || "a health check is no longer in doubt".to_owned(),
+            |(_, target, verdict)| {
+                let what = match verdict {
+                    AddressVerdict::Passing => "passes its health check",
+                    AddressVerdict::Failing => "fails its health check",
+                    AddressVerdict::Pending | AddressVerdict::Unknown => "cannot be probed",
+                };
+                match reasons.len() - 1 {
+                    0 => format!("{target} {what}"),
+                    more => format!("{target} {what}, and {more} more"),
+                }
+            },
+        );
         (records, reason)
     }
 

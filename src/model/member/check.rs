@@ -30,6 +30,8 @@ pub struct ClusterCheck {
     pub reason: String,
     /// When it turned from passing to failing. A URL that has never passed may be a typo.
     pub turned_at: Option<Timestamp>,
+    /// Whether it passes, but its latest attempts have failed.
+    pub is_in_doubt: bool,
 }
 
 impl CheckState {
@@ -51,7 +53,13 @@ impl CheckState {
 impl ClusterCheck {
     /// Returns the `previous` check if it has this URL, and otherwise a pending one.
     pub fn of(url: &Arc<str>, previous: Option<&Self>) -> Self {
-        let pending = || Self { url: url.clone(), state: CheckState::Pending, reason: String::new(), turned_at: None };
+        let pending = || Self {
+            url: url.clone(),
+            state: CheckState::Pending,
+            reason: String::new(),
+            turned_at: None,
+            is_in_doubt: false,
+        };
         previous.filter(|previous| previous.url == *url).cloned().unwrap_or_else(pending)
     }
 
@@ -67,6 +75,6 @@ impl ClusterCheck {
             (_, CheckState::Failing) => self.turned_at,
             _ => None,
         };
-        Self { url: self.url.clone(), state, reason, turned_at }
+        Self { url: self.url.clone(), state, reason, turned_at, is_in_doubt: false }
     }
 }

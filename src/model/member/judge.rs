@@ -29,7 +29,7 @@ mod tests;
 
 use std::time::Duration;
 
-use super::{CheckState, ClusterCheck, ClusterPhase, Conditions, Health, HealthOptions, UnreadyReason};
+use super::{CheckState, ClusterCheck, ClusterPhase, Conditions, Health, HealthOptions, RecentChange, UnreadyReason};
 use crate::{ClusterFact, Condition, ConditionStatus, Timestamp, traffic::after};
 
 /// How long a passing check keeps the last known addresses of a cluster that is not Ready. It is also the default
@@ -51,6 +51,8 @@ pub struct Evidence<'a> {
     pub is_cordoned: bool,
     /// [`Judgement::first_unready`] of the previous judgement.
     pub first_unready: Option<Timestamp>,
+    /// [`Judgement::phase`] and [`Judgement::change`] of the previous judgement, if that had a Ready condition and no Remedy.
+    pub previous: Option<(ClusterPhase, Option<RecentChange>)>,
 }
 
 /// Why the data of a linked site about a member may be out of date.
@@ -84,12 +86,26 @@ pub struct Judgement {
     pub unready_since: Option<Timestamp>,
     /// Whether there is a sign of an outage that one failed probe of the API server would confirm.
     pub wants_probe: bool,
+    /// Whether its check is in doubt, or has failed so recently that routine probes may not have confirmed that yet.
+    pub is_suspected: bool,
+    /// The last change of its phase, for one round of probes.
+    pub change: Option<RecentChange>,
+    /// When the judgement changes although the evidence does not.
+    pub next: Option<Timestamp>,
 }
 
 impl<'a> Evidence<'a> {
     /// Returns the evidence that an entry has by itself.
     pub fn of(entry: &'a ClusterFact) -> Self {
-        Self { entry, reported: None, site_outage: None, check: None, is_cordoned: false, first_unready: None }
+        Self {
+            entry,
+            reported: None,
+            site_outage: None,
+            check: None,
+            is_cordoned: false,
+            first_unready: None,
+            previous: None,
+        }
     }
 
     /// Applies both tables. Without a clock, the grace period counts as over.
@@ -107,6 +123,9 @@ impl<'a> Evidence<'a> {
         } else {
             self.phase_while_unready(unready_since, options, now)
         };
+        let turned_at = self.check.and_then(|check| check.turned_at);
+        let suspicion_end = pending(turned_at.map(|at| after(at, options.until_unready())), now);
+        let change = self.recent_change(phase, options, now);
         Judgement {
             conditions,
             health,
@@ -115,6 +134,9 @@ impl<'a> Evidence<'a> {
             first_unready,
             unready_since,
             wants_probe: self.has_check_turned(),
+            is_suspected: suspicion_end.is_some() || self.check.is_some_and(|check| check.is_in_doubt),
+            change,
+            next: [phase.end(), suspicion_end, change.map(|change| change.until)].into_iter().flatten().min(),
         }
     }
 
@@ -204,6 +226,20 @@ impl<'a> Evidence<'a> {
             (_, Some(until)) => ClusterPhase::InGrace { until },
             (_, None) => ClusterPhase::GraceOver,
         }
+    }
+
+    /// A Remedy, like a cordon, is no result of probes, so it applies at once.
+    fn recent_change(
+        &self,
+        phase: ClusterPhase,
+        options: &HealthOptions,
+        now: Option<Timestamp>,
+    ) -> Option<RecentChange> {
+        if self.entry.is_under_traffic_control {
+            return None;
+        }
+        let (before, running) = self.previous?;
+        RecentChange::after(running, (before, phase), now?, after(now?, options.round()))
     }
 
     fn check_state(&self) -> Option<CheckState> {

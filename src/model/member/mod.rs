@@ -14,6 +14,7 @@ mod phase;
 mod probe;
 mod reasons;
 mod status_writes;
+mod together;
 
 pub use check::{CheckState, ClusterCheck};
 pub use conditions::{Conditions, Health};
@@ -26,3 +27,4 @@ pub use phase::ClusterPhase;
 pub use probe::{ProbeFailure, ProbeOutcome, Probed, Verdict, VerdictCondition};
 pub use reasons::{UnreadyReason, describe_reason, is_access_failure};
 pub use status_writes::StatusWrites;
+pub use together::{RecentChange, Sibling, phases_together};

@@ -86,6 +86,11 @@ impl HealthOptions {
         spacing.saturating_mul(self.failure_threshold.max(1)).saturating_add(self.timeout)
     }
 
+    /// Returns the time within which the probes of all members notice the same event.
+    pub fn round(&self) -> Duration {
+        self.period.saturating_add(self.timeout)
+    }
+
     /// Returns the longest time from the loss of a Ready member until it leaves the answers.
     pub fn worst_case(&self, witness: Witness, check: CheckOutlook) -> Duration {
         let until_unready = match witness {

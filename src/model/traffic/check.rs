@@ -117,6 +117,9 @@ pub struct ProbeFlags {
     pub held_down: BTreeSet<Probe>,
     /// The HTTP probes that pass with a redirect to HTTPS on the same host.
     pub redirected: BTreeSet<Probe>,
+    /// The probes whose latest attempts contradict their verdict, whether or not they are in the batch. Another batch
+    /// follows when such a doubt ends.
+    pub in_doubt: BTreeSet<Probe>,
 }
 
 /// The vote of one vantage point on a probe.

@@ -76,21 +76,26 @@ pub enum BestCluster {
 impl BestCluster {
     /// Returns the best state among these pools.
     pub fn of<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Self {
-        let state = |pool: &Pool| match pool.phase {
-            _ if pool.is_external || pool.exclusion.is_some() || pool.backends.are_down() => Self::None,
+        let working =
+            pools.into_iter().filter(|pool| !pool.is_external && pool.exclusion.is_none() && !pool.backends.are_down());
+        working.map(|pool| Self::of_phase(pool.phase)).min().unwrap_or_default()
+    }
+
+    /// Returns the state of one such cluster.
+    pub fn of_phase(phase: ClusterPhase) -> Self {
+        match phase {
             ClusterPhase::Ready | ClusterPhase::Returning { .. } | ClusterPhase::KeptByCheck { .. } => Self::Ready,
             ClusterPhase::InGrace { .. } => Self::InGrace,
             ClusterPhase::GraceOver | ClusterPhase::CheckFailed => Self::Withdrawn,
             ClusterPhase::Cordoned => Self::None,
-        };
-        pools.into_iter().map(state).min().unwrap_or_default()
+        }
     }
 
     /// Whether the last known state of a cluster still counts.
     ///
     /// If no cluster is ready, the fault is probably in this server's connectivity, and the order in which the clusters
     /// became unready means nothing. All clusters then count until the last grace period is over.
-    fn trusts(self, cluster: ClusterPhase) -> bool {
+    pub fn trusts(self, cluster: ClusterPhase) -> bool {
         cluster != ClusterPhase::GraceOver || self == Self::InGrace
     }
 }

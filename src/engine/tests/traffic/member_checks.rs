@@ -29,16 +29,16 @@ impl Federation {
         )]);
     }
 
-    fn annotate(&mut self, name: &str, url: &str) {
+    pub(super) fn annotate(&mut self, name: &str, url: &str) {
         self.edit_cluster(name, |fact| fact.check = Some(url.into()));
     }
 
-    fn lose_api_server(&mut self, name: &str) {
+    pub(super) fn lose_api_server(&mut self, name: &str) {
         let ready = Condition { status: ConditionStatus::False, since: self.now, reason: None };
         self.edit_cluster(name, |fact| fact.ready = Some(ready));
     }
 
-    fn regain_api_server(&mut self, name: &str) {
+    pub(super) fn regain_api_server(&mut self, name: &str) {
         let ready = Condition { status: ConditionStatus::True, since: self.now, reason: None };
         self.edit_cluster(name, |fact| fact.ready = Some(ready));
     }

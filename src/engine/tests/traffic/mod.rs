@@ -2,6 +2,7 @@
 
 mod classes;
 mod client_rules;
+mod cut_off;
 mod drains;
 mod failback;
 mod families;

@@ -6,6 +6,7 @@
 //! 3. A server becomes ready only with verdicts of its own.
 //! 4. Once the faults stop, all servers, the DNSEndpoints and the provider are right within two rounds of writes.
 //! 5. With views, no answer, transfer or publisher has an address of another view.
+//! 6. No output changes when the servers are cut off from all members, and get them back one by one.
 //!
 //! The keys of signed zones have a simulation of their own, in `mcdns-dynamic-zones`.
 //!
@@ -72,6 +73,13 @@ enum Step {
     /// Milliseconds pass, in which all probes have results.
     Wait(i64),
     ShiftClock(usize, i64),
+    /// The servers lose their connection to all members for this many milliseconds. They notice the loss, and the return,
+    /// for one member before the other.
+    CutOff {
+        milliseconds: i64,
+        first_out: usize,
+        first_back: usize,
+    },
     /// The faults stop, and the running servers catch up.
     Heal,
 }
@@ -97,6 +105,8 @@ fn step() -> impl Strategy<Value = Step> {
         7 => Just(Step::Write),
         6 => select(vec![100, 6000, 130_000]).prop_map(Step::Wait),
         1 => (server(), select(vec![-3_600_000, 3_600_000])).prop_map(|(server, by)| Step::ShiftClock(server, by)),
+        1 => (select(vec![20_000, 55_000, 130_000]), 0..2_usize, 0..2_usize)
+            .prop_map(|(milliseconds, first_out, first_back)| Step::CutOff { milliseconds, first_out, first_back }),
         1 => Just(Step::Heal),
     ]
 }
@@ -215,9 +225,44 @@ impl Site {
                 self.deliver(true);
                 self.faults[server].clock_offset += by;
             }
+            Step::CutOff { milliseconds, first_out, first_back } => self.cut_off(milliseconds, first_out, first_back),
             Step::Heal => self.heal(),
         }
         self.deliver(false);
+    }
+
+    fn cut_off(&mut self, milliseconds: i64, first_out: usize, first_back: usize) {
+        // A member whose backends are dead has not left together with the others.
+        self.world.dead.clear();
+        self.heal();
+        let before = self.outputs();
+        let wait = |site: &mut Self, milliseconds| {
+            for pause in [0, milliseconds] {
+                site.now.0 += pause;
+                site.deliver(true);
+                site.write();
+                assert_eq!(site.outputs(), before, "with {:?} cut off", site.world.cut_off);
+            }
+        };
+        self.world.is_network_down = true;
+        wait(self, 20_000);
+        for (member, pause) in [(first_out, 9000), (1 - first_out, milliseconds)] {
+            self.world.cut_off.insert(member);
+            wait(self, pause);
+        }
+        self.world.cut_off.remove(&first_back);
+        wait(self, 2000);
+        self.world.is_network_down = false;
+        wait(self, 7000);
+        self.world.cut_off.clear();
+        wait(self, 20_000);
+    }
+
+    /// The answers of the running servers, and the addresses at the provider and in the DNSEndpoints.
+    fn outputs(&self) -> (Vec<Option<Addresses>>, [BTreeMap<usize, Addresses>; 2]) {
+        let running = (0..3).filter(|server| self.servers[*server].is_some());
+        let answers = running.flat_map(|server| (0..SERVICES.len()).map(move |service| self.query(server, service)));
+        (answers.collect(), [self.published(), self.world.in_endpoints()])
     }
 
     fn record_cause(&mut self, change: impl Fn(&mut Causes) -> bool) {

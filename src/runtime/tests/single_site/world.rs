@@ -37,12 +37,16 @@ pub(super) struct World {
     /// The members whose backends fail their health checks.
     pub(super) dead: BTreeSet<usize>,
     pub(super) is_host_down: bool,
+    /// No probe of a health check passes.
+    pub(super) is_network_down: bool,
     pub(super) report: Objects,
     pub(super) policy_status: Option<PolicyStatus>,
     /// The DNSEndpoint of each Service.
     pub(super) endpoints: BTreeMap<usize, Vec<EndpointRrset>>,
     /// A member that has been unready for longer than its grace period.
     pub(super) withdrawn: Option<usize>,
+    /// The members that mcdns cannot reach, although they serve. Their status says so.
+    pub(super) cut_off: BTreeSet<usize>,
     /// Replaces the policy of [`WEB`].
     pub(super) policy: Option<Policy>,
     pub(super) has_views: bool,
@@ -84,7 +88,7 @@ impl World {
     }
 
     pub(super) fn passes(&self, address: IpAddr) -> bool {
-        matches!(address, IpAddr::V4(address) if !self.dead.contains(&member_of(address)))
+        matches!(address, IpAddr::V4(address) if !self.dead.contains(&member_of(address))) && !self.is_network_down
     }
 
     /// The correct answer for a Service. If all checks fail, traffic stays with the primary.
@@ -108,7 +112,11 @@ impl World {
         let cluster = |name: &'static str| {
             let is_withdrawn = self.withdrawn.is_some_and(|member| MEMBERS[member] == name);
             let status = if is_withdrawn { ConditionStatus::False } else { ConditionStatus::True };
-            let ready = Some(Condition { status, since: Some(Timestamp(0)), reason: None });
+            let ready = if self.cut_off.iter().any(|member| MEMBERS[*member] == name) {
+                Some(Condition { status: ConditionStatus::Unknown, since: None, reason: None })
+            } else {
+                Some(Condition { status, since: Some(Timestamp(0)), reason: None })
+            };
             let fact = ClusterFact { ready, region: Some(name.into()), ..ClusterFact::default() };
             Observation::new(site::system(ResourceKind::Cluster, name), Resource::Cluster(fact.into()))
         };
