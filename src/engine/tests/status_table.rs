@@ -279,6 +279,9 @@ fn grace_keeps_targets_for_a_while_and_says_when_to_ask_again() {
     federation.load(base_objects("c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2"));
     federation.load(vec![service_record("test", "nginx", ServiceRecordFact::default())]);
     federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::False)]);
+    // The first deadline ends the round of probes in which other members may follow.
+    federation.now = federation.engine.next_deadline();
+    assert!(federation.load(Vec::new()).changes.is_empty());
     assert_eq!(federation.engine.next_deadline(), Some(Timestamp(1_060_000)));
     assert!(federation.message(RecordKind::Service, "Degraded").contains("kept during the grace period"));
     assert!(federation.served().contains(&lines("P.example.com 180 A 10.20.30.1 10.20.30.2")[0]));
@@ -287,6 +290,8 @@ fn grace_keeps_targets_for_a_while_and_says_when_to_ask_again() {
     assert_eq!(update.reason(), "c2 stayed unready for the grace period");
     assert_eq!(update.changes.len(), 3, "the global name, and region and availability zone that climb now");
     assert!(federation.served().contains(&lines("P.eu.example.com 180 CNAME P.example.com.")[0]));
+    federation.now = federation.engine.next_deadline();
+    assert!(federation.load(Vec::new()).changes.is_empty());
     assert_eq!(federation.engine.next_deadline(), None);
 }
 

@@ -77,7 +77,8 @@ impl Sibling {
     }
 
     fn fails_a_check(&self) -> bool {
-        self.passes.map_or(self.phase == ClusterPhase::CheckFailed, |passes| !passes)
+        let fails_member_check = matches!(self.phase, ClusterPhase::CheckFailed | ClusterPhase::Returning { .. });
+        self.passes.map_or(fails_member_check, |passes| !passes)
     }
 }
 

@@ -189,6 +189,8 @@ fn a_returning_member_answers_if_no_other_can() {
     federation.lose_api_server("b");
     federation.regain_api_server("a");
     federation.fail(&["10.1.0.1", "10.1.0.2"]);
+    assert_eq!(federation.content(""), "A 1 2", "both may be leaving together");
+    federation.wait_until(13);
     assert_eq!(federation.content(""), "A 1");
 }
 
