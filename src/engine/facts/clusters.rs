@@ -103,8 +103,9 @@ impl ClusterState {
         self.health != Health::Ready || self.phase.is_withdrawn()
     }
 
-    /// Returns it as one member of a workload.
-    pub(crate) fn sibling(&self, can_serve: bool, passes: Option<bool>) -> Sibling {
+    /// Returns it as one member of a workload. Nobody waits for a member that a Remedy has taken out.
+    pub(crate) fn sibling(&self, has_backends: bool, passes: Option<bool>) -> Sibling {
+        let can_serve = has_backends && !self.fact().is_under_traffic_control;
         Sibling { phase: self.phase, change: self.change, is_suspected: self.is_suspected, can_serve, passes }
     }
 

@@ -72,8 +72,9 @@ impl Sibling {
         self.can_serve && is_confirmed && !self.has_just_returned()
     }
 
+    /// A passing health check does not end that, because the zone's content follows the leader's verdicts, which lag.
     fn is_out(&self) -> bool {
-        self.can_serve && self.phase != ClusterPhase::Ready && !self.passes.unwrap_or(!self.phase.is_withdrawn())
+        self.can_serve && self.phase != ClusterPhase::Ready && (self.passes.is_some() || self.phase.is_withdrawn())
     }
 
     fn fails_a_check(&self) -> bool {
