@@ -4,6 +4,8 @@
 //!
 //! * an address is removed only after `MISSES` answers in a row without it; a negative answer (NXDOMAIN, NODATA)
 //!   counts as one without any address;
+//! * if a name that always had the same addresses only loses some, as in a zonal shift at AWS, those answers follow
+//!   each other within seconds. Otherwise they may be changing subsets, of which a cache would repeat one;
 //! * a failure (SERVFAIL, timeout, no network) says nothing, and the last good addresses stay; if there never was an
 //!   answer, nothing is reported, because unknown is not the same as none. A name is known once one family has
 //!   addresses, or both were answered negatively (some load balancers never answer for AAAA);
@@ -34,6 +36,8 @@ use mcdns_model::{
 pub(crate) const MISSES: u8 = 3;
 /// Shortest time between two look-ups of a known name.
 pub const MIN_INTERVAL: Duration = Duration::from_secs(30);
+/// Pause before a look-up that confirms a loss of addresses.
+const CONFIRMATION_INTERVAL: Duration = Duration::from_secs(2);
 /// Longest time between two look-ups, whatever the TTL.
 pub(crate) const MAX_INTERVAL: Duration = Duration::from_hours(1);
 /// First pause before a name without addresses is retried.
@@ -86,6 +90,18 @@ struct Host {
     answered: [bool; 2],
     /// The last reported addresses; `None` before the first answer.
     reported: Option<HostAddressesFact>,
+    /// Whether the next look-up confirms a loss of addresses.
+    is_confirming: bool,
+}
+
+/// How an answer differs from the known addresses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Difference {
+    None,
+    /// It has the addresses of the previous answer, or some of them, and lacks a known one.
+    OnlyLosses,
+    /// It has an address that the previous answer lacked, or it is negative.
+    Other,
 }
 
 impl Resolution {
@@ -143,10 +159,12 @@ impl Resolution {
             return None;
         }
         let mut ttl_now: Option<u32> = None;
+        let may_confirm = host.is_confirming || !host.has_misses();
+        let mut difference = Difference::None;
         let families = [(&answers.ipv4, IpAddr::is_ipv4 as fn(&IpAddr) -> bool), (&answers.ipv6, IpAddr::is_ipv6)];
         for ((answer, is_family), answered) in families.into_iter().zip(&mut host.answered) {
             *answered |= *answer != Answer::Failed;
-            apply_answer(&mut host.addresses, answer, is_family);
+            difference = difference.max(apply_answer(&mut host.addresses, answer, is_family));
             if let Answer::Addresses(_, ttl) = answer {
                 ttl_now = Some(ttl_now.map_or(*ttl, |other| other.min(*ttl)));
                 host.ttl = Some(host.ttl.map_or(*ttl, |largest| largest.max(*ttl)));
@@ -155,6 +173,7 @@ impl Resolution {
         if !host.addresses.is_empty() {
             host.attempts = 1;
         }
+        host.is_confirming = may_confirm && difference == Difference::OnlyLosses && host.has_misses();
         let due = now + host.wait(ttl_now, jitter);
         host.due = Some(due);
         self.due.insert((due, name.to_owned()));
@@ -181,8 +200,15 @@ impl Host {
         self.due.is_none() && self.attempts > 0
     }
 
+    fn has_misses(&self) -> bool {
+        self.addresses.values().any(|misses| *misses > 0)
+    }
+
     /// How long to wait before the name is looked up again.
     fn wait(&self, ttl: Option<u32>, jitter: f64) -> Duration {
+        if self.is_confirming {
+            return CONFIRMATION_INTERVAL;
+        }
         let jitter = jitter.clamp(0.0, 1.0);
         if self.addresses.is_empty() {
             let back_off = Backoff { first: FIRST_BACK_OFF, max: MAX_BACK_OFF }.delay(self.attempts.saturating_sub(1));
@@ -203,18 +229,25 @@ impl Host {
 }
 
 /// Applies the answer for one family to the known addresses.
-fn apply_answer(addresses: &mut SortedMap<IpAddr, u8>, answer: &Answer, is_family: fn(&IpAddr) -> bool) {
+fn apply_answer(addresses: &mut SortedMap<IpAddr, u8>, answer: &Answer, is_family: fn(&IpAddr) -> bool) -> Difference {
     let seen = match answer {
-        Answer::Failed => return,
+        Answer::Failed => return Difference::None,
         Answer::None => &BTreeSet::new(),
         Answer::Addresses(seen, _) => seen,
     };
+    let has_gain = seen.iter().any(|address| addresses.get(address) != Some(&0));
+    let has_loss = addresses.keys().any(|address| is_family(address) && !seen.contains(address));
     for (address, misses) in addresses.iter_mut().filter(|(address, _)| is_family(address)) {
         *misses = if seen.contains(address) { 0 } else { misses.saturating_add(1) };
     }
     addresses.retain(|_, misses| *misses < MISSES);
     for address in seen.iter().filter(|address| is_family(address)) {
         addresses.insert(*address, 0);
+    }
+    match (has_gain, has_loss) {
+        (false, false) => Difference::None,
+        (false, true) if !seen.is_empty() => Difference::OnlyLosses,
+        _ => Difference::Other,
     }
 }
 
@@ -280,6 +313,27 @@ mod tests {
         assert_eq!(case.answer(&v4(&["192.0.2.2"], 60)), None);
         assert_eq!(case.answer(&v4(&["192.0.2.2"], 60)), None);
         assert_eq!(case.answer(&v4(&["192.0.2.2"], 60)), fact(&["192.0.2.2"], Some(60)));
+    }
+
+    #[test]
+    fn the_address_of_a_shifted_zone_leaves_within_one_ttl() {
+        let mut case = Case::new();
+        case.answer(&v4(&["192.0.2.1", "192.0.2.2"], 60));
+        while case.answer(&v4(&["192.0.2.2"], 60)).is_none() {}
+        assert_eq!((case.now, case.wait()), (seconds(52), seconds(48)));
+    }
+
+    #[test]
+    fn changing_subsets_and_negative_answers_are_not_asked_for_sooner() {
+        let mut case = Case::new();
+        for subset in [["192.0.2.1", "192.0.2.2"], ["192.0.2.2", "192.0.2.3"], ["192.0.2.2", "192.0.2.3"]] {
+            case.answer(&v4(&subset, 60));
+            assert_eq!(case.wait(), seconds(48));
+        }
+        let mut case = Case::new();
+        case.answer(&v4(&["192.0.2.1"], 60));
+        case.answer(&NONE);
+        assert_eq!(case.wait(), MIN_INTERVAL);
     }
 
     #[test]
