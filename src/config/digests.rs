@@ -56,8 +56,9 @@ fn topics(settings: &Settings) -> Vec<(&'static str, Lines)> {
         answers.insert("views".to_owned());
     }
     // Only servers apply this TTL, so it is not in the topic `discovery`, which agents have too.
-    if settings.discovery_ttl() != UNLISTED_DISCOVERY_TTL {
-        answers.insert(format!("discovery ttl {}", settings.discovery_ttl()));
+    let published_ttl = settings.discovery_ttl().unwrap_or(mcdns_model::endpoint::PUBLISHED_TTL);
+    if published_ttl != UNLISTED_DISCOVERY_TTL {
+        answers.insert(format!("discovery ttl {published_ttl}"));
     }
     vec![
         ("discovery", discovery(settings)),

@@ -51,7 +51,7 @@ impl Settings {
     }
 
     /// `sources.discovery.ttl`.
-    pub fn discovery_ttl(&self) -> Ttl {
+    pub fn discovery_ttl(&self) -> Option<Ttl> {
         self.discovery_ttl.value
     }
 }

@@ -63,7 +63,7 @@ use std::{
 use field::{Field, Location};
 use layers::{LAME_DUCK_VARIABLE, Layers, Row, flag};
 use mcdns_dns::{OwnerName, Ttl};
-use mcdns_engine::{EmptyLevels, FAILOVER_TTL, Options, Setup, StatusEntries, TrafficOptions};
+use mcdns_engine::{EmptyLevels, Options, Setup, StatusEntries, TrafficOptions};
 use mcdns_model::{
     LabelSelector, bounded,
     check::{Finding, FindingCode},
@@ -203,7 +203,7 @@ pub struct Settings {
     accepted_warnings: Vec<AcceptedWarning>,
     views: views::ViewSettings,
     annotation_prefix: Setting<Option<String>>,
-    discovery_ttl: Setting<Ttl>,
+    discovery_ttl: Setting<Option<Ttl>>,
     token_files: Setting<Vec<TokenFile>>,
     rows: Vec<Row>,
     source: Source,
@@ -588,7 +588,7 @@ impl Settings {
             dns_endpoint_reads: layers.values(&document.dns_endpoints.read, Vec::new(), None).map(to_strings),
             views: views::read(layers, document),
             annotation_prefix: layers.optional(&document.sources.discovery.annotation_prefix, None),
-            discovery_ttl: layers.value(&document.sources.discovery.ttl, FAILOVER_TTL),
+            discovery_ttl: layers.optional(&document.sources.discovery.ttl, None),
             token_files: token_files::read(layers, &document.sources.token_files),
             admin: layers.value_or_flag(
                 &document.admin.listen,

@@ -96,7 +96,7 @@ sections! {
         from: Values<DiscoverySource>, "The sources to read.";
         selector: Selector, "Label selector for the objects whose annotations and routes are read.";
         annotation_prefix: AnnotationPrefix, "Replaces the prefixes of external-dns, like its `--annotation-prefix`.";
-        ttl: RecordTtl, "TTL of discovered names for which no annotation or TrafficPolicy sets one.";
+        ttl: RecordTtl, "TTL of discovered names for which no annotation or TrafficPolicy sets one; by default 30, and 60 at providers.";
     }
     ClusterSet {
         zone: Apex, "The zone.";

@@ -103,7 +103,7 @@ pub struct ServiceDnsRecordSpec {
     /// Replaces the first label of the names; empty means the name of this object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub external_name: String,
-    /// TTL in seconds; 0 means 180, or 60 with a health check.
+    /// TTL in seconds; 0 means 30, and 60 for providers and DNSEndpoints.
     #[serde(default, rename = "recordTTL", skip_serializing_if = "is_default")]
     pub record_ttl: i64,
 }
@@ -167,7 +167,7 @@ pub struct IngressDnsRecordSpec {
     /// Full DNS names to publish.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
-    /// TTL in seconds; 0 means 180, or 60 with a health check.
+    /// TTL in seconds; 0 means 30, and 60 for providers and DNSEndpoints.
     #[serde(default, rename = "recordTTL", skip_serializing_if = "is_default")]
     pub record_ttl: i64,
 }

@@ -63,8 +63,8 @@ pub use inspect::{RecordHealth, ServedWorkloads, UnaddressedServer};
 pub use layer::{HolderRole, NameState, PoolRank, PoolRole, PoolUsage, RecordUsage, WorkloadState};
 pub use names::NameSet;
 pub use options::{
-    DynamicRecords, EmptyLevels, FAILOVER_TTL, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries,
-    TrafficOptions, ZoneOptions,
+    DynamicRecords, EmptyLevels, NameServer, Options, Setup, SoaOptions, StaticZone, StatusEntries, TrafficOptions,
+    ZoneOptions,
 };
 pub use output::{AnnotatedSet, FALLBACK_PREFIX, NameAnnotations};
 pub use output::{ChangedNames, DrainedNames, EndpointRrset, NamePolicy, RoutedPool, RoutedRule, ServedView};

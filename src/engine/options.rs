@@ -15,9 +15,8 @@ use mcdns_model::{
     view::View,
 };
 
-/// The default TTL of discovered names and of names with a health check, in seconds. A lower one would shorten
-/// failovers further, but some providers refuse it.
-pub const FAILOVER_TTL: Ttl = 60;
+/// The TTL in the answers for a workload if none is written, in seconds.
+pub(crate) const SERVED_TTL: Ttl = 30;
 
 /// The default TTL of SOA records, NS records and name-server addresses, in seconds.
 pub(crate) const INFRASTRUCTURE_TTL: Ttl = 3600;
@@ -30,7 +29,7 @@ pub struct Setup {
     /// The sources of discovered names.
     pub discovery: DiscoveryOptions,
     /// The TTL of the discovered names for which no annotation or policy sets one.
-    pub discovery_ttl: Ttl,
+    pub discovery_ttl: Option<Ttl>,
     /// The settings of traffic management.
     pub traffic: TrafficOptions,
     /// `serve.views`.
@@ -157,7 +156,7 @@ impl Default for Setup {
         Self {
             options: Options::default(),
             discovery: DiscoveryOptions::default(),
-            discovery_ttl: FAILOVER_TTL,
+            discovery_ttl: None,
             traffic: TrafficOptions::default(),
             views: Vec::new(),
             member_selector: LabelSelector::default(),

@@ -15,8 +15,8 @@ use crate::{
     },
 };
 
-/// TTL of record objects and DNSEndpoint entries that set none or 0, in seconds (as in KubeFed).
-pub const DEFAULT_TTL: Ttl = 180;
+/// The TTL that providers and the entries of DNSEndpoints get if none is written, in seconds. Some providers refuse less.
+pub const PUBLISHED_TTL: Ttl = 60;
 
 /// A usable entry of a DNSEndpoint.
 #[derive(Debug, Clone)]
@@ -86,7 +86,7 @@ pub fn read(
     let written_type = read_type(written)?;
     // A TTL of 0 or less means that none is set.
     let ttl = match Ttl::try_from(written.ttl.max(0)) {
-        Ok(0) => DEFAULT_TTL,
+        Ok(0) => PUBLISHED_TTL,
         Ok(ttl) if ttl <= i32::MAX.cast_unsigned() => ttl,
         _ => return Err(format!("recordTTL {} is above 2147483647", written.ttl).into()),
     };

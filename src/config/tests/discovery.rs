@@ -62,9 +62,9 @@ fn a_reload_changes_no_source() {
 fn the_ttl_is_that_of_the_installation_and_needs_a_restart() {
     let running = resolve("", &[]).expect("settings");
     let installed = running.with_installed("version: 1\nsources: {discovery: {ttl: 2m}}").expect("settings");
-    assert_eq!(installed.discovery_ttl(), 120);
+    assert_eq!(installed.discovery_ttl(), Some(120));
     let mut again = resolve("discovery: {ttl: 30}", &[]).expect("settings");
     let waiting: Vec<_> = again.keep_fixed(&running).into_iter().map(|fixed| fixed.path).collect();
     assert_eq!(waiting, ["sources.discovery.ttl"]);
-    assert_eq!(again.discovery_ttl(), 60);
+    assert_eq!(again.discovery_ttl(), None);
 }

@@ -24,7 +24,6 @@ use mcdns_model::{
     Resource, ResourceKind, Scope, Timestamp, WorkloadRef,
     collections::{CollectBTree as _, SortedSet},
     discovery::DiscoveryOptions,
-    endpoint::DEFAULT_TTL,
     traffic::{Location, Policy},
 };
 use mcdns_zone::clients::{ClientMap, ClientOptions, GeoTable, Member};
@@ -36,7 +35,7 @@ pub(crate) use self::unknown::UnknownSummary;
 pub use self::{clusters::ClusterState, cordon::CORDON_ANNOTATION, remote::OwnReading};
 use crate::{
     adapters::Discovery,
-    options::{FAILOVER_TTL, Options, Setup},
+    options::{Options, Setup},
     store::{Model, Touched},
 };
 
@@ -55,7 +54,7 @@ pub struct Facts {
     /// `memberSelector`. The sources apply it, and findings name it.
     member_selector: LabelSelector,
     /// `sources.discovery.ttl`.
-    discovery_ttl: Ttl,
+    discovery_ttl: Option<Ttl>,
     model: Model,
     discovery: Discovery,
     clusters: Clusters,
@@ -113,6 +112,7 @@ impl Facts {
         let setup = Setup {
             options: self.options.clone(),
             long_denial_zones: self.long_denial_zones.clone(),
+            provider_zones: self.provider_zones.clone(),
             route53_zones: self.route53_zones.clone(),
             discovery_ttl: self.discovery_ttl,
             ..Setup::default()
@@ -150,13 +150,10 @@ impl Facts {
         self.geolocated_zones.contains(apex)
     }
 
-    /// Returns the TTL of a record for which neither its objects nor its policy set one.
-    pub(crate) fn default_ttl(&self, source: &ObjectRef, policy: &Policy) -> Ttl {
-        match source {
-            ObjectRef::Record(record) if record.object_key().is_none() => self.discovery_ttl,
-            _ if policy.health_check.is_some() => FAILOVER_TTL,
-            _ => DEFAULT_TTL,
-        }
+    /// Returns the TTL that the settings have for a record whose objects and policy have none.
+    pub(crate) fn configured_ttl(&self, source: &ObjectRef) -> Option<Ttl> {
+        let is_discovered = matches!(source, ObjectRef::Record(record) if record.object_key().is_none());
+        self.discovery_ttl.filter(|_| is_discovered)
     }
 
     pub(crate) fn model(&self) -> &Model {

@@ -9,6 +9,7 @@ use mcdns_model::{
     NamespacedName, Object, ObjectKey, RecordId, ResourceKind, WorkloadKind, WorkloadRef,
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
+    endpoint::PUBLISHED_TTL,
     traffic::{Family, Policy, PolicyStatus, RecordHealth},
 };
 
@@ -17,7 +18,6 @@ use crate::{
     condition::{RecordCondition, condition, summarize},
     finding_cap::{FindingCap, MAX_PER_CAUSE},
     layer::{Health, RecordState, WantedContent},
-    options::FAILOVER_TTL,
     traffic::TrackedHealth,
 };
 
@@ -187,11 +187,11 @@ impl<'a> Inspector<'a> {
         };
         let records = self.records_governed_by(name).into_iter();
         let (ttl, record) = records.filter_map(|record| Some((ttl_of(&record)?, record))).max()?;
-        (ttl > FAILOVER_TTL).then(|| {
+        (ttl > PUBLISHED_TTL).then(|| {
             let message =
                 format!("clients keep an address of {record} for up to {ttl} s after it fails its health check");
             let finding = Finding::new(Reason::TtlDefeatsCheck, message).with_severity(Severity::Warning);
-            finding.field("spec.ttl").help(format!("set it to {FAILOVER_TTL} or less; 10 suits most checks"))
+            finding.field("spec.ttl").help(format!("set it to {PUBLISHED_TTL} or less; 10 suits most checks"))
         })
     }
 

@@ -22,6 +22,7 @@ use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Resource,
     check::{Reason, mistakes::Mistake},
     collections::{CollectBTree as _, SortedMap},
+    endpoint::PUBLISHED_TTL,
     shared::Shared,
     traffic::Family,
 };
@@ -35,7 +36,7 @@ use super::{
 use crate::{
     adapters::{NameClaim, NameTemplate, Names, Workload},
     names::LevelNames,
-    options::EmptyLevels,
+    options::{EmptyLevels, SERVED_TTL},
     traffic::{ClusterResult, Evaluation, max_addresses},
     wire::{address_rrsets, alias_rrset},
 };
@@ -103,8 +104,11 @@ pub(crate) struct ComputedRecord {
     /// The TTL of the CNAME from a level without addresses to the level above. It is set only if the zone derives these
     /// CNAMEs from the global name, instead of storing each.
     pub(crate) fallback_ttl: Option<Ttl>,
+    /// The TTL in this server's answers.
     pub(crate) ttl: Ttl,
-    /// The TTL before a drain has lowered it.
+    /// The TTL for providers and DNSEndpoints. It is never lower.
+    pub(crate) published_ttl: Ttl,
+    /// The latter before a drain has lowered it.
     pub(crate) undrained_ttl: Ttl,
     pub(crate) claims: Vec<Claim>,
     /// Sorted by name.
@@ -172,25 +176,23 @@ impl ComputedRecord {
         claimed.chain(self.wanted.keys())
     }
 
-    /// Sets the TTL to the lower of the record's and the policy's. 0 means unset. A record whose TTL is out of range is
-    /// refused.
-    fn set_ttl(&mut self, written: i64, default: Ttl) {
-        let of_policy = self.traffic.general.policy.ttl;
-        self.ttl = match Ttl::try_from(written) {
-            Ok(0) => of_policy.unwrap_or(default),
-            Ok(ttl) if written <= MAX_TTL => ttl.min(of_policy.unwrap_or(ttl)),
-            _ => {
-                self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
-                default
-            }
-        };
-        if let Some(limit) = self.traffic.ttl_limit() {
-            self.ttl = self.ttl.min(limit);
+    /// Sets the TTLs to the lower of the record's and the policy's, or else to the `configured` one. 0 means unset. A
+    /// record whose TTL is out of range is refused.
+    fn set_ttl(&mut self, written: i64, configured: Option<Ttl>) {
+        if !(0..=MAX_TTL).contains(&written) {
+            self.refusals.push(Refusal::TtlOutOfRange { ttl: written });
         }
-        self.undrained_ttl = self.ttl;
-        if let Some(limit) = self.traffic.drain_ttl {
-            self.ttl = self.ttl.min(limit);
-        }
+        let chosen = self.chosen_ttl(written, configured);
+        let limit = self.traffic.ttl_limit().unwrap_or(Ttl::MAX);
+        self.undrained_ttl = chosen.unwrap_or(PUBLISHED_TTL).min(limit);
+        self.published_ttl = self.undrained_ttl.min(self.traffic.drain_ttl.unwrap_or(Ttl::MAX));
+        self.ttl = chosen.unwrap_or(SERVED_TTL).min(self.published_ttl);
+    }
+
+    /// Returns the TTL that a person has chosen, if any.
+    pub(super) fn chosen_ttl(&self, written: i64, configured: Option<Ttl>) -> Option<Ttl> {
+        let own = Ttl::try_from(written).ok().filter(|ttl| *ttl != 0);
+        own.into_iter().chain(self.traffic.general.policy.ttl).min().or(configured)
     }
 }
 
@@ -275,7 +277,7 @@ impl Context<'_> {
                 computed.refusals.extend(refused.map(|denial| Refusal::NamespaceNotAllowed { name: None, denial }));
             }
         }
-        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source, &computed.traffic.general.policy));
+        computed.set_ttl(claim.ttl, self.facts.configured_ttl(&claim.source));
         if computed.in_force() {
             for domain in admitting {
                 self.add_level_names(claim, template, domain, &mut computed);
@@ -380,7 +382,7 @@ impl Context<'_> {
     }
 
     fn compute_hosts(&self, claim: &NameClaim<'_>, hosts: &[String], mut computed: ComputedRecord) -> ComputedRecord {
-        computed.set_ttl(claim.ttl, self.facts.default_ttl(&claim.source, &computed.traffic.general.policy));
+        computed.set_ttl(claim.ttl, self.facts.configured_ttl(&claim.source));
         if !computed.in_force() {
             return computed;
         }

@@ -38,6 +38,13 @@ impl Context<'_> {
         zone.is_some_and(|zone| self.facts.is_at_route53(&self.zones.list[zone].apex, self.model.view))
     }
 
+    /// Whether the clients of a record query a provider.
+    pub(crate) fn goes_to_provider(&self, computed: &ComputedRecord) -> bool {
+        let zone = computed.claims.first().and_then(|claim| self.zones.zone_of(&claim.name));
+        self.goes_to_route53(computed)
+            || zone.is_some_and(|zone| self.facts.is_provider_zone(&self.zones.list[zone].apex))
+    }
+
     /// Returns the locations that make a record partly down.
     pub(super) fn unserved_locations(&self, computed: &ComputedRecord) -> Vec<UnservedLocation> {
         let traffic = &computed.traffic;

@@ -7,6 +7,7 @@ use mcdns_dns::{OwnerName, Ttl};
 use mcdns_model::{
     ClusterName, NamespacedName, RecordId, Timestamp,
     collections::{SortedMap, SortedSet},
+    endpoint::PUBLISHED_TTL,
     member::ClusterPhase,
     steering::Target,
     traffic::{Pool, WhenNone},
@@ -102,9 +103,7 @@ impl<'a> Context<'a> {
     }
 
     fn ttl_of_cname(&self, claim: &NameClaim<'_>, computed: &ComputedRecord) -> Ttl {
-        let written = Ttl::try_from(claim.ttl).ok().filter(|ttl| *ttl != 0);
-        let lowest = written.into_iter().chain(computed.traffic.general.policy.ttl).min();
-        lowest.unwrap_or_else(|| self.facts.default_ttl(&claim.source, &computed.traffic.general.policy))
+        computed.chosen_ttl(claim.ttl, self.facts.configured_ttl(&claim.source)).unwrap_or(PUBLISHED_TTL)
     }
 
     /// Returns [`DifferingTargets::oldest`].

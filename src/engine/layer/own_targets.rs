@@ -159,6 +159,8 @@ impl LayerReader<'_> {
             .filter(|key| !self.is_reserved(name) && (target.global.is_empty() || self.is_present(key)));
         let Some(key) = key else { return (!target.global.is_empty()).then_some(target) };
         let (workload, computed) = self.model().workload(&key).zip(self.context.compute(&key, false))?;
+        // The limit applies to the published TTL of its users too.
+        target.ttl = target.ttl.map(|_| computed.published_ttl);
         if matches!(computed.wanted.get(name), Some(WantedContent::Prefix(_))) {
             target.global = targets(computed.globals.first().map(|(global, _)| global.to_string()));
             return Some(target);

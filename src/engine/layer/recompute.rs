@@ -34,6 +34,7 @@ use crate::{
     adapters::Workload,
     facts::Facts,
     guard::GuardReader,
+    names::LevelNames,
     store::Touched,
     traffic::{LayerId, Traffic},
 };
@@ -324,7 +325,24 @@ impl Layer {
             let claims = before.iter().chain(&state).flat_map(|one| &one.claims);
             self.names_to_republish.extend(claims.map(|claim| claim.name.clone()));
         }
+        // Nor does it show that a TTL has been written which equals the default of the answers.
+        if let (Some(before), Some(state)) = (&before, &state)
+            && before.published_ttl != state.published_ttl
+        {
+            self.republish(step, state);
+        }
         self.records.extend(state.map(|state| (key.clone(), state)));
+    }
+
+    /// Lets publishers compare all names of a record again.
+    fn republish(&mut self, step: &StepInputs<'_>, state: &RecordState) {
+        self.names_to_republish.extend(state.claims.iter().map(|claim| claim.name.clone()));
+        for global in &state.globals {
+            let Some(zone) = self.scope.zones.zone_of(global) else { continue };
+            let apex = &self.scope.zones.list[zone].apex;
+            let Some(prefix) = global.strip_suffix(apex) else { continue };
+            self.names_to_republish.insert_levels(&LevelNames { prefix, apex }, &step.facts.clusters().levels);
+        }
     }
 
     fn compute_state(&mut self, step: &StepInputs<'_>, key: &RecordId) -> Option<RecordState> {
@@ -365,7 +383,7 @@ impl Layer {
             context.record_traffic(key, backends, &computed, served, &mut self.siblings.answers).map(Box::new);
         let usage = context.usage(workload, &computed);
         let named_target = context.named_target(key, workload, &claim, &computed).map(Box::new);
-        let ComputedRecord { globals, fallback_ttl, mut claims, mut wanted, .. } = computed;
+        let ComputedRecord { globals, fallback_ttl, published_ttl, mut claims, mut wanted, .. } = computed;
         claims.shrink_to_fit();
         // A region often has the same addresses as its availability zones, and a host name the same as the others of
         // its object.
@@ -377,6 +395,7 @@ impl Layer {
             claimant: claimant.sharing(workload.shared_host()),
             globals: globals.iter().map(|(global, _)| global.clone()).collect(),
             fallback_ttl,
+            published_ttl,
             claims,
             wanted,
             named_target,

@@ -25,6 +25,8 @@ pub(crate) struct RecordState {
     /// The global names of a service, that of its own Domain first; empty for a record with host names.
     pub(crate) globals: Box<[OwnerName]>,
     pub(crate) fallback_ttl: Option<Ttl>,
+    /// The TTL for providers and DNSEndpoints.
+    pub(crate) published_ttl: Ttl,
     pub(crate) claims: Vec<Claim>,
     /// The content that the record wants at each name, sorted by name. If the result for all views together is equal,
     /// both share one allocation.

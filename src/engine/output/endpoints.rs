@@ -63,7 +63,7 @@ impl ServedView<'_> {
                 continue;
             }
             let label = if prefix_names.contains(&name) { None } else { service_name.clone() };
-            endpoints.extend(rrsets.iter().map(|rrset| endpoint(&name, rrset, label.clone())));
+            endpoints.extend(rrsets.iter().map(|rrset| endpoint(&name, rrset, state.published_ttl, label.clone())));
         }
         endpoints.stable_sort_by(|a, b| (&a.owner, &a.record_type).cmp(&(&b.owner, &b.record_type)));
         Some(endpoints)
@@ -88,7 +88,7 @@ impl ServedView<'_> {
     }
 }
 
-fn endpoint(name: &OwnerName, rrset: &Rrset, service_name: Option<String>) -> EndpointRrset {
+fn endpoint(name: &OwnerName, rrset: &Rrset, ttl: Ttl, service_name: Option<String>) -> EndpointRrset {
     let text = |data: &[u8]| {
         let text = display_rdata(rrset.record_type, data);
         text.strip_suffix('.').map_or(text.clone(), str::to_owned)
@@ -97,7 +97,7 @@ fn endpoint(name: &OwnerName, rrset: &Rrset, service_name: Option<String>) -> En
     EndpointRrset {
         owner: name.to_string(),
         record_type: rrset.record_type.to_string(),
-        ttl: rrset.ttl,
+        ttl,
         targets: targets.into_iter().collect(),
         service_name,
     }

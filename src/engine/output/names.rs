@@ -16,7 +16,7 @@ use mcdns_dns::{OwnerName, RecordType, Rrset, rdata_address};
 use mcdns_model::{
     ObjectKey, RecordId,
     collections::{CollectBTree as _, SortedMap, StableSort as _},
-    endpoint::DEFAULT_TTL,
+    endpoint::PUBLISHED_TTL,
     steering::{ClusterTarget, Target},
     view::{View, is_private},
 };
@@ -25,7 +25,7 @@ use mcdns_zone::AuthoritativeZone;
 
 use super::ServedView;
 use crate::{
-    layer::{RecordState, UnresolvedNames, Winner},
+    layer::{RecordState, UnresolvedNames, WantedContent, Winner},
     store::Lookup,
     update::Update,
     wire::alias_rrset,
@@ -226,10 +226,13 @@ impl ServedView<'_> {
         }
         rrsets.stable_sort_by_key(|rrset| rrset.record_type);
         let address = |rrset: &&Rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA);
-        let with_addresses = rrsets.iter().find(address);
-        let ttl = with_addresses.or(rrsets.first()).map_or(DEFAULT_TTL, |rrset| rrset.ttl);
-        let (record, targets, reason) = self.origin_of(&apex, &owner, with_addresses.is_some(), cache);
+        let has_addresses = rrsets.iter().any(|rrset| address(&rrset));
+        let (record, targets, reason) = self.origin_of(&apex, &owner, has_addresses, cache);
         let state = record.as_ref().and_then(|record| self.layer.records().get(record));
+        if let Some(state) = state {
+            self.use_published_ttl(state, &owner, &mut rrsets);
+        }
+        let ttl = rrsets.iter().find(address).or(rrsets.first()).map_or(PUBLISHED_TTL, |rrset| rrset.ttl);
         let unresolved = state.and_then(|state| state.unresolved.as_deref()).filter(|one| one.names.contains(&owner));
         let unresolved = unresolved.map(UnresolvedNames::why);
         let infrastructure = self.layer.zones().infrastructure(&apex, &owner);
@@ -248,6 +251,20 @@ impl ServedView<'_> {
             self.use_named_target(key, &mut wanted);
         }
         (!wanted.rrsets.is_empty() || wanted.unsettled.is_some()).then_some(wanted)
+    }
+
+    /// Gives the RRsets that a record has at a name its TTL for providers. Those of DNSEndpoints keep their own.
+    fn use_published_ttl(&self, state: &RecordState, owner: &OwnerName, rrsets: &mut [Rrset]) {
+        for rrset in rrsets {
+            let is_own = match state.wanted(owner) {
+                Some(WantedContent::Addresses(own)) => own.contains(rrset),
+                Some(WantedContent::Fallback(own) | WantedContent::Prefix(own)) => own == rrset,
+                None => state.fallback_ttl.is_some() && self.layer.endpoints_at(owner).is_none(),
+            };
+            if is_own {
+                rrset.ttl = state.published_ttl;
+            }
+        }
     }
 
     /// Replaces the addresses of a name with a CNAME to its record's named target, if a CNAME is possible there.

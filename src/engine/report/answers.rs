@@ -49,7 +49,10 @@ pub(crate) struct RecordAnswers {
     pub(crate) standbys: BTreeSet<ClusterName>,
     /// The records that serve one host name together, if this record answers for all of them.
     pub(crate) members: Vec<RecordId>,
+    /// The TTL that clients get, from this server or from a provider.
     pub(crate) ttl: Ttl,
+    /// The TTL whose end a drain waits for.
+    pub(crate) published_ttl: Ttl,
     /// Whether no endpoint is ready. Such a record loses nothing in a failure, and blocks no drain.
     pub(crate) is_idle: bool,
     pub(crate) goes_to_route53: bool,
@@ -86,7 +89,12 @@ impl WorkloadReport {
                 .filter(|pool| pool.exclusion != Some(Exclusion::Absent))
                 .map(|pool| pool.name.clone())
                 .collect(),
-            ttl: self.record.ttl,
+            ttl: if layer.context().goes_to_provider(&self.record) {
+                self.record.published_ttl
+            } else {
+                self.record.ttl
+            },
+            published_ttl: self.record.published_ttl,
             is_idle: evaluation.is_idle(),
             goes_to_route53: layer.context().goes_to_route53(&self.record),
             checked: checked_pools(evaluation, options),

@@ -89,7 +89,7 @@ impl Simulator {
         let has_removed =
             |record: &&RecordAnswers| record.names.values().flat_map(pools_in).any(|pool| removed.contains(pool));
         let losing = concerned.clone().map(|(_, record)| record).filter(has_removed);
-        let longest_ttl = losing.map(|record| record.ttl).max().unwrap_or(0);
+        let longest_ttl = losing.map(|record| record.published_ttl).max().unwrap_or(0);
         let nothing = RecordAnswers::default();
         let mut names = Vec::new();
         for (key, before) in concerned {
