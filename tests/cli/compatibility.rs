@@ -10,6 +10,7 @@ mod release_5db5daf1;
 mod release_660c9e76;
 mod release_66c19f14;
 mod release_d7b15b01;
+mod release_fad0e599;
 mod saved;
 
 use std::{fs, path::PathBuf};

@@ -28,19 +28,7 @@ pub(super) fn assert_objects_suffice(release: &str) {
 pub(super) fn assert_objects_suffice_and(release: &str, check: fn(&Program, &ApiServer)) {
     let (fixture, host, _runtime) = site(release);
     fs::remove_dir_all(fixture.directory.join("state")).expect("a directory");
-    host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
-    let objects: Vec<Value> = serde_json::from_str(&fixture.read("host.json")).expect("a JSON array");
-    for mut object in objects.iter().cloned() {
-        // The replica would otherwise wait 15 s for the leader lease to expire.
-        if let Some(seconds) = object.pointer_mut("/spec/leaseDurationSeconds") {
-            *seconds = json!(1);
-        }
-        host.put(object);
-    }
-    // The host is also a member. It is unreadable as such, so its names must come from the report too.
-    for path in ["/readyz", "/v1/services", "/endpoint", "/nodes", "/networking.", "/route.", "/traefik."] {
-        host.fail(path, Fault::Status(401));
-    }
+    let objects = restore_objects(&fixture, &host);
     let stamp = |name: &str| {
         host.object("trafficpolicies", "shop", name).expect(name)["metadata"]["annotations"]["mcdns.io/version"].clone()
     };
@@ -63,6 +51,24 @@ pub(super) fn assert_objects_suffice_and(release: &str, check: fn(&Program, &Api
     check(&program, &host);
 }
 
+/// Puts the saved objects into the host, and returns them.
+pub(super) fn restore_objects(fixture: &SavedRelease, host: &ApiServer) -> Vec<Value> {
+    host.add_resource(Resource { api_version: "v1", kind: "ConfigMap", plural: "configmaps" });
+    let objects: Vec<Value> = serde_json::from_str(&fixture.read("host.json")).expect("a JSON array");
+    for mut object in objects.iter().cloned() {
+        // The replica would otherwise wait 15 s for the leader lease to expire.
+        if let Some(seconds) = object.pointer_mut("/spec/leaseDurationSeconds") {
+            *seconds = json!(1);
+        }
+        host.put(object);
+    }
+    // The host is also a member. It is unreadable as such, so its names must come from the report too.
+    for path in ["/readyz", "/v1/services", "/endpoint", "/nodes", "/networking.", "/route.", "/traefik."] {
+        host.fail(path, Fault::Status(401));
+    }
+    objects
+}
+
 /// The fixture with a kubeconfig for an empty host, which answers until the runtime is dropped.
 pub(super) fn site(release: &str) -> (SavedRelease, ApiServer, Runtime) {
     let (fixture, host, runtime) = (SavedRelease::new(release), ApiServer::host(), Runtime::new().expect("a runtime"));
@@ -78,6 +84,6 @@ pub(super) fn site(release: &str) -> (SavedRelease, ApiServer, Runtime) {
 /// Waits longer than other tests, because the replica itself waits 12 s for the silent sites and 15 s for its member.
 /// With a manual failback, it waits 30 s for the sites.
 #[track_caller]
-fn until(program: &Program, what: &str, holds: impl Fn() -> bool) {
+pub(super) fn until(program: &Program, what: &str, holds: impl Fn() -> bool) {
     support::process::wait_within(Duration::from_mins(2), what, || if holds() { Ok(()) } else { Err(program.log()) });
 }

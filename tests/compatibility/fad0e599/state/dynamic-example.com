@@ -1,0 +1,1 @@
+This zone has dynamic records.
