@@ -81,7 +81,6 @@ pub struct ClusterWorkloads {
     /// Those that fail there, and that are still served.
     pub reduced: usize,
     /// Those with a location or a client rule whose clients can get no other cluster.
-    #[serde(default)]
     pub irreplaceable: usize,
 }
 

@@ -216,9 +216,7 @@ impl Table {
 
     /// Returns the results for peers. Probes without a decided verdict abstain.
     pub(crate) fn report(&self, now: Instant) -> Report {
-        // A peer whose release lacks `retryInterval` keeps only the last variant in the list. The order is reversed so
-        // that this is the variant without `retryInterval`.
-        let results = self.entries.iter().rev().filter_map(|(id, entry)| {
+        let results = self.entries.iter().filter_map(|(id, entry)| {
             let age = now.saturating_duration_since(entry.probed_at?);
             Some(RawResult {
                 probe: id.digest,
@@ -535,7 +533,6 @@ mod tests {
             let mut peer = server(name, PASS, now);
             add_variant(&mut peer);
             (0..3).for_each(|_| peer.record(id, FAIL, Duration::ZERO, now));
-            assert_eq!(peer.report(now).results[1].retry_ms, None);
             table.hear(serde_json::from_value(serde_json::json!(peer.report(now))).unwrap(), now);
         }
         let verdicts: Vec<_> = table.entries.values().map(|entry| entry.result.as_ref().unwrap().verdict).collect();

@@ -20,7 +20,6 @@ use mcdns_model::{
         Contact, CopyMode, Links, ServedTiers, SiteHeader, SiteName, SiteOptions, SiteRole, Statement, StatementKey,
         config,
     },
-    traffic::Policy,
 };
 
 use crate::{
@@ -31,7 +30,7 @@ use crate::{
     findings,
     operations::{self, Operations},
     records::{self, SharedRecords},
-    report::{COMPACT_FORMAT, COPY_NAME, Objects, Reader, Version},
+    report::{COPY_NAME, Objects, Reader, Version},
     statements::ReceivedStatements,
 };
 
@@ -329,8 +328,6 @@ impl Sites {
             is_name_server_broken: self.self_check.is_name_server_broken,
             unreached_name_servers: self.self_check.unreached_name_servers.clone(),
             tiers: self.self_check.tiers.clone(),
-            policy_schema: Some(Policy::SCHEMA),
-            report_format: Some(COMPACT_FORMAT),
             is_starting: self.is_starting,
             releases: engine.guard().release_count(),
             deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),

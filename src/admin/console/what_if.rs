@@ -254,7 +254,7 @@ fn affected_names(simulation: &Simulation, offset: usize, query: &Query) -> Mark
                     @else if **tone == Tone::Bad && !name.after.is_empty() { " (down)" }
                     @if !name.remaining_addresses.is_empty() { " (keeps " (abridged(&name.remaining_addresses, POOLS, ", ")) ")" }
                 }
-                td { @if let Some(ttl) = name.ttl { (ttl) " s" } }
+                td { (name.ttl) " s" }
                 td { (name.timing()) }
             }
         }

@@ -86,7 +86,7 @@ pub(super) fn print(simulation: &Simulation, cause: &str, format: args::Output, 
             }
             SimulatedOutcome::NoHealthyTarget => output.paint(Paint::Bad, "no healthy target"),
         };
-        let ttl = one.ttl.map_or_else(|| "-".to_owned(), |ttl| ttl.to_string());
+        let ttl = one.ttl.to_string();
         let timing = OneLine(&one.timing()).to_string();
         let cells = [OneLine(&one.title()).to_string(), list(&one.before), list(&one.after), result, ttl, timing];
         one.view.iter().cloned().chain(cells).collect::<Vec<_>>()

@@ -116,7 +116,6 @@ pub struct PublishingEstimate {
     /// The names that the publisher's `policy` keeps from changing.
     pub blocked_names: usize,
     /// The names that keep a failed pool, because no mcdns survives to change them.
-    #[serde(default)]
     pub stranded_names: usize,
     /// Whether the provider's own health checks would fail over sooner.
     pub needs_health_checks: bool,
@@ -158,9 +157,8 @@ pub struct SimulatedName {
     /// `A` or `AAAA`, if only that type would have no healthy target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_type: Option<String>,
-    /// Its TTL now, in seconds. Only a server of an older release leaves it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ttl: Option<Ttl>,
+    /// Its TTL now, in seconds.
+    pub ttl: Ttl,
     /// What would notice the failure. Absent if an action is simulated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
@@ -178,7 +176,7 @@ pub struct SimulatedName {
 /// What notices that the pools of a name have failed. The last one that applies to any of them counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub enum Detection {
-    /// The health check of its TrafficPolicy, at every server.
+    /// The health check of its TrafficPolicy or the default check, at every server.
     HealthCheck,
     /// The readiness of the cluster, with either its check (see `memberCheck`) or the grace period.
     ClusterStatus,

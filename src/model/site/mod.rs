@@ -160,12 +160,6 @@ pub struct SiteHeader {
     /// The tiers that its leader serves; `None` if it does not report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tiers: Option<ServedTiers>,
-    /// The [`Policy::SCHEMA`](crate::traffic::Policy::SCHEMA) of its release; `None` for 660c9e76 and before.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub policy_schema: Option<u32>,
-    /// The highest format of reports that its release reads; `None` for format 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub report_format: Option<i64>,
     /// Its leader is not ready yet.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_starting: bool,

@@ -32,7 +32,7 @@ pub use losses::take_large_loss;
 pub use merge::{has_kept_entries, merged};
 pub use planner::{ENTRIES_PER_SHARD, MAX_AGENT_EXPORTS, MAX_HISTORY, Planner, TooLarge, export_count, shard_limit};
 pub use reader::{Reader, Version};
-pub use wire::{COMPACT_FORMAT, decode_entry, encode_entry};
+pub use wire::{decode_entry, encode_entry};
 
 /// The objects of a report by name.
 pub type Objects = BTreeMap<String, SiteReportSpec>;

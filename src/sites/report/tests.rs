@@ -294,7 +294,7 @@ fn only_a_shard_with_an_oversized_entry_has_the_compact_form() {
     leader.set(large.clone(), Some(grown.clone()));
     let report = publish(&mut leader, &mut objects, &mut reader);
     assert!(entries(&report)[&large] == grown && report.withheld.is_empty());
-    assert!(objects.values().any(|spec| spec.format == COMPACT_FORMAT));
+    assert!(objects.values().any(|spec| spec.format == super::wire::COMPACT_FORMAT));
 }
 
 #[test]

@@ -67,7 +67,7 @@ fn former_holders_are_read_from_the_objects() {
     let holds = fixture.unpack("mcdns-holds", "/binaryData/holds.v1.json.gz");
     assert_reads_fields::<SharedHolds>(&holds, &["formerHolders", "mixedHosts"]);
     let index = fixture.unpack("report", "/spec/data");
-    assert_reads_fields::<SiteHeader>(&index["site"], &["formerHolders", "mixedHosts", "policySchema", "reportFormat"]);
+    assert_reads_fields::<SiteHeader>(&index["site"], &["formerHolders", "mixedHosts"]);
 }
 
 #[test]

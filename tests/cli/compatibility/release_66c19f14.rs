@@ -62,5 +62,5 @@ fn pins_and_report_headers_lose_no_field() {
     let fixture = SavedRelease::new(RELEASE);
     assert_reads_fields::<TrafficMemory>(&fixture.last_note("traffic"), &["pins"]);
     let index = fixture.unpack("report", "/spec/data");
-    assert_reads_fields::<SiteHeader>(&index["site"], &["policySchema", "unreachedNameServers"]);
+    assert_reads_fields::<SiteHeader>(&index["site"], &["unreachedNameServers"]);
 }
