@@ -50,7 +50,7 @@ impl Server {
             None => Command::new(program),
         };
         fs::File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
-        let child = Process::spawn(logged(command.args(arguments).envs([support::NO_SELF_CHECK]), log));
+        let child = Process::spawn(logged(command.args(arguments).envs(support::NO_OUTSIDE_TRAFFIC), log));
         Ok(Self { child, name, address })
     }
 

@@ -219,7 +219,7 @@ impl Mcdns {
         let wanted = &self.wanted;
         let settings = wanted.write_settings();
         let mut command = Command::new(wanted.program.clone().unwrap_or_else(programs::mcdns));
-        command.env_clear().envs([support::NO_SELF_CHECK]);
+        command.env_clear().envs(support::NO_OUTSIDE_TRAFFIC);
         command.envs(wanted.environment.iter().map(|(name, value)| (name, value)));
         command.args([wanted.subcommand, "--settings"]).arg(&settings);
         let listens = wanted.settings["site"]["role"] != "agent";
@@ -363,7 +363,8 @@ pub fn command<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> (bool, String, Str
 #[track_caller]
 pub fn command_with_code<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> (Option<i32>, String, String) {
     let mut command = Command::new(programs::mcdns());
-    let finished =
-        support::process::run(command.args(arguments).env_clear().envs([support::NO_SELF_CHECK]).stdin(Stdio::null()));
+    let finished = support::process::run(
+        command.args(arguments).env_clear().envs(support::NO_OUTSIDE_TRAFFIC).stdin(Stdio::null()),
+    );
     (finished.code, finished.stdout, finished.stderr)
 }

@@ -23,7 +23,9 @@ pub mod zone;
 
 pub use ports::free_address;
 
-/// An environment variable that turns off the self-check of `mcdns run`, which would send queries to the system
-/// resolver and to name servers. Older releases ignore it. A test may turn the self-check on (`selfCheck.interval`)
-/// only in its own network namespace.
-pub const NO_SELF_CHECK: (&str, &str) = ("DEFAULT_MCDNS_SELF_CHECK_INTERVAL", "0s");
+/// Environment variables that turn off what `mcdns run` would send to other machines: the self-check, which queries the
+/// system resolver and name servers, and the default check, which connects to the addresses in load balancer statuses. Older
+/// releases ignore them. A test may turn either on (`selfCheck.interval`, `probes.defaultCheck`) only in its own network
+/// namespace.
+pub const NO_OUTSIDE_TRAFFIC: [(&str, &str); 2] =
+    [("DEFAULT_MCDNS_SELF_CHECK_INTERVAL", "0s"), ("DEFAULT_MCDNS_PROBES_DEFAULT_CHECK", "false")];

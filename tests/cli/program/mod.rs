@@ -49,7 +49,7 @@ pub(crate) fn mcdns<S: AsRef<std::ffi::OsStr>>(arguments: &[S]) -> Command {
     let program = std::env::var_os("TESTED_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_mcdns").into());
     let mut command = Command::new(program);
     command.args(arguments).current_dir(repository()).env_clear().env("HOME", "/nonexistent").stdin(Stdio::null());
-    command.env("AWS_EC2_METADATA_DISABLED", "true").envs([support::NO_SELF_CHECK]);
+    command.env("AWS_EC2_METADATA_DISABLED", "true").envs(support::NO_OUTSIDE_TRAFFIC);
     command
 }
 

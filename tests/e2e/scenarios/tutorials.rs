@@ -506,7 +506,7 @@ impl Shell {
     pub(crate) fn run(&self, script: &str) -> String {
         let path = format!("{}:{}", self.home.display(), env::var("PATH").expect("a PATH"));
         let mut command = Command::new("sh");
-        command.env_clear().envs([support::NO_SELF_CHECK]);
+        command.env_clear().envs(support::NO_OUTSIDE_TRAFFIC);
         command.env("PATH", path).env("HOME", &self.home).env("KUBECONFIG", &self.kubeconfig);
         programs::output(command.current_dir(programs::repository()).args(["-euc", script]))
     }
