@@ -5,7 +5,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     kustomize.toolkit.fluxcd.io/prune: disabled
-    mcdns.io/crd-version: "16"
+    mcdns.io/crd-version: "17"
   labels:
     app.kubernetes.io/component: crds
     app.kubernetes.io/name: mcdns
@@ -89,7 +89,7 @@ spec:
                 maxItems: 4000
                 type: array
               recordTTL:
-                description: TTL in seconds; 0 means 180, or 60 with a health check.
+                description: TTL in seconds; 0 means 30, and 60 for providers and DNSEndpoints.
                 format: int64
                 maximum: 2147483647
                 minimum: 0

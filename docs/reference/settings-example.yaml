@@ -93,6 +93,7 @@ clients:
   geoipDatabase: /var/lib/GeoIP/GeoLite2-City.mmdb
   regions: {berlin: {latitude: 52.5, longitude: 13.4}}
 probes:
+  defaultCheck: true
   allowedNetworks: [192.0.2.0/24, "2001:db8::/32"]
   allowedPorts: [80, 443, 8000-8999]
   vantagePoint: ohio

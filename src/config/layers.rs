@@ -33,6 +33,8 @@ pub(super) const LAME_DUCK_VARIABLE: &str = "DEFAULT_MCDNS_SERVE_LAME_DUCK";
 pub(super) const SELF_CHECK_VARIABLE: &str = "DEFAULT_MCDNS_SELF_CHECK_INTERVAL";
 /// Supplies the default of `selfCheck.service`.
 pub(super) const SERVICE_VARIABLE: &str = "DEFAULT_MCDNS_SELF_CHECK_SERVICE";
+/// The default of `probes.defaultCheck`, which test harnesses set.
+pub(super) const DEFAULT_CHECK_VARIABLE: &str = "DEFAULT_MCDNS_PROBES_DEFAULT_CHECK";
 
 /// Where a value comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -405,7 +407,9 @@ pub(super) fn variable_name(path: &str) -> String {
 /// True for variables that may be settings.
 pub(super) fn is_settings_variable(name: &OsStr) -> bool {
     name.as_encoded_bytes().starts_with(VARIABLE_PREFIX.as_bytes())
-        || [SITE_VARIABLE, LAME_DUCK_VARIABLE, SELF_CHECK_VARIABLE, SERVICE_VARIABLE].map(OsStr::new).contains(&name)
+        || [SITE_VARIABLE, LAME_DUCK_VARIABLE, SELF_CHECK_VARIABLE, SERVICE_VARIABLE, DEFAULT_CHECK_VARIABLE]
+            .map(OsStr::new)
+            .contains(&name)
 }
 
 /// Whether Kubernetes injects this variable for a Service whose name starts with `mcdns`, such as `MCDNS_SERVICE_HOST`

@@ -439,7 +439,11 @@ impl Settings {
             networks: self.probes.allowed_networks.value.clone(),
             ports: self.probes.allowed_ports.value.clone(),
         };
-        TrafficOptions { limits, awaits_publishers: !self.publish.value.to.is_empty() }
+        TrafficOptions {
+            limits,
+            has_default_check: self.probes.default_check.value,
+            awaits_publishers: !self.publish.value.to.is_empty(),
+        }
     }
 
     /// The options of discovery.
@@ -502,7 +506,7 @@ impl Settings {
         keep!(self, running, document => member_selector, allow_loopback_targets);
         let (new, old) = (&mut self.probes, &running.probes);
         keep!(new, old, document.probes => allowed_networks, allowed_ports, vantage_point, peers, listen);
-        keep!(new, old, document.probes => token_file, certificate, key, ca);
+        keep!(new, old, document.probes => default_check, token_file, certificate, key, ca);
         keep!(self, running, document.dns_endpoints => dns_endpoint_groups = groups, dns_endpoint_reads = read);
         let (new, old) = (&mut self.deletion_guard, &running.deletion_guard);
         keep!(new, old, document.deletion_guard => min_objects, percent, settle, window, published_percent);

@@ -7,7 +7,7 @@ use http::Uri;
 use ipnet::IpNet;
 
 use super::{
-    layers::{Layers, Setting},
+    layers::{DEFAULT_CHECK_VARIABLE, Layers, Setting},
     parse::ParseError,
     schema,
     server::refuse_without,
@@ -20,6 +20,8 @@ const MAX_NAME: usize = 63;
 /// `probes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeSettings {
+    /// `defaultCheck`: whether the load balancers of members are checked without a policy.
+    pub default_check: Setting<bool>,
     /// `allowedNetworks`: the only networks that are probed; empty means all.
     pub allowed_networks: Setting<Vec<IpNet>>,
     /// `allowedPorts`: the only ports that are probed; empty means all.
@@ -44,7 +46,9 @@ pub struct ProbeSettings {
 /// Reads everything under `probes`.
 pub(super) fn read(layers: &mut Layers<'_>, section: &schema::Probes) -> ProbeSettings {
     let errors = layers.findings.len();
+    let default_check = layers.find_or_variable(&section.default_check, DEFAULT_CHECK_VARIABLE);
     let settings = ProbeSettings {
+        default_check: layers.finish(&section.default_check, default_check, true, ToString::to_string),
         allowed_networks: layers.values(&section.allowed_networks, Vec::new(), None),
         allowed_ports: layers.values(&section.allowed_ports, Vec::new(), None),
         vantage_point: layers.optional(&section.vantage_point, None),

@@ -316,6 +316,7 @@ sections! {
         longitude: Longitude, "Degrees east, -180 to 180.";
     }
     Probes {
+        default_check: Switch, "Whether servers connect to the members' load balancers on ports 80 and 443, to notice outages.";
         allowed_networks: Values<Prefix>, "The only networks that are probed; empty allows all.";
         allowed_ports: Values<Ports>, "The only ports or ranges that are probed; empty allows all.";
         vantage_point: VantagePoint, "The name under which this server votes; replicas with one name share one vote.";

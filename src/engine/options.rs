@@ -22,7 +22,7 @@ pub(crate) const SERVED_TTL: Ttl = 30;
 pub(crate) const INFRASTRUCTURE_TTL: Ttl = 3600;
 
 /// What an [`Engine`](crate::Engine) starts with. Only `options` and the dynamic records can change later.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Setup {
     /// The settings that a reload can change.
     pub options: Options,
@@ -60,6 +60,8 @@ pub type DynamicRecords = BTreeMap<OwnerName, Vec<Rrset>>;
 pub struct TrafficOptions {
     /// Where probes may go, and whether loopback addresses are published.
     pub limits: ProbeLimits,
+    /// `probes.defaultCheck`.
+    pub has_default_check: bool,
     /// Whether drains wait for [`crate::Input::ConfirmDrain`].
     pub awaits_publishers: bool,
 }
@@ -149,25 +151,6 @@ pub struct StaticZone {
     pub soa: Soa,
     /// RRsets by owner name, without the SOA.
     pub names: BTreeMap<OwnerName, Vec<Rrset>>,
-}
-
-impl Default for Setup {
-    fn default() -> Self {
-        Self {
-            options: Options::default(),
-            discovery: DiscoveryOptions::default(),
-            discovery_ttl: None,
-            traffic: TrafficOptions::default(),
-            views: Vec::new(),
-            member_selector: LabelSelector::default(),
-            signed_zones: BTreeSet::new(),
-            provider_zones: BTreeSet::new(),
-            long_denial_zones: BTreeSet::new(),
-            geolocated_zones: BTreeSet::new(),
-            route53_zones: Vec::new(),
-            dynamic_records: BTreeMap::new(),
-        }
-    }
 }
 
 impl Default for Options {

@@ -13,7 +13,7 @@ use crate::{
     collections::{SortedMap, SortedSet},
     discovery::{Annotated, SourceKind},
     shared::{Recent, Shared},
-    traffic::Policy,
+    traffic::{Policy, WebPorts},
     view::ViewNames,
 };
 
@@ -39,6 +39,8 @@ pub struct Export<A = Shared<Vec<LoadBalancerItem>>> {
     pub is_placed: bool,
     /// Whether it depends on an object that has vanished from its member, and that the deletion guard holds.
     pub is_held: bool,
+    /// The ports on which the default check may connect to its addresses.
+    pub web_ports: WebPorts,
     /// TTL in seconds, not yet validated; 0 selects the default.
     pub ttl: i64,
     /// The field that the name comes from, for findings.
@@ -218,6 +220,7 @@ impl Export {
             allows_unready,
             is_placed,
             is_held: self.is_held,
+            web_ports: self.web_ports,
             ttl,
             field,
             weight,
@@ -271,6 +274,7 @@ impl<A> Export<A> {
             allows_unready: false,
             is_placed: true,
             is_held: false,
+            web_ports: WebPorts::default(),
             ttl: 0,
             field: "metadata.name",
             weight: None,

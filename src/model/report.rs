@@ -17,6 +17,7 @@ use crate::{
     collections::{SortedMap, SortedSet},
     export::{ClientPolicy, EndpointCount, Export},
     site::{SiteHeader, Statement, StatementKey, Statements, facts::Losses},
+    traffic::WebPorts,
 };
 
 /// A condition of a Domain that says that the site has discovered names. A server that has no report relies on it.
@@ -93,6 +94,8 @@ pub struct Backend {
     pub rules: BTreeMap<String, Vec<Arc<str>>>,
     /// As [`Export::is_held`].
     pub is_held: bool,
+    /// As [`Export::web_ports`].
+    pub web_ports: WebPorts,
 }
 
 /// What the engine has derived from an object that asks for names.
@@ -288,8 +291,8 @@ impl Entry {
     pub fn is_equal_but_for_counts(&self, other: &Self) -> bool {
         if let (Self::Backend(one), Self::Backend(other)) = (self, other) {
             let is_ready = |backend: &Backend| backend.endpoints.map(|count| count.ready > 0);
-            return (&one.addresses, &one.rules, one.is_held, is_ready(one))
-                == (&other.addresses, &other.rules, other.is_held, is_ready(other));
+            return (&one.addresses, &one.rules, one.is_held, one.web_ports, is_ready(one))
+                == (&other.addresses, &other.rules, other.is_held, other.web_ports, is_ready(other));
         }
         let (Self::Exporter(one), Self::Exporter(other)) = (self, other) else { return self == other };
         let without_counts = |exporter: &Exporter| {

@@ -23,7 +23,7 @@ use crate::{
         FlomeshFact, GatewayObject, ImportedSlice, IngressFact, KarmadaFact, McsFact, NacosFact, NodeAddresses,
         RouterObject, ServiceFact, SliceFact,
     },
-    traffic::{Drain, DrainStatus, LastValidSpec, Policy, PolicyStatus, ReportedPool, TrafficSpec},
+    traffic::{Drain, DrainStatus, LastValidSpec, Policy, PolicyStatus, ReportedPool, TrafficSpec, WebPorts},
     view::ViewNames,
 };
 
@@ -122,6 +122,8 @@ pub struct Object {
     pub ttl: Option<NonZeroU32>,
     /// Whether it is a Service with [`UNREADY_ANNOTATION`](crate::discovery::UNREADY_ANNOTATION).
     pub allows_unready: bool,
+    /// For a [`Resource::LoadBalancer`]: the ports on which the default check may connect to it.
+    pub web_ports: WebPorts,
     /// The value of [`VIEW_ANNOTATION`](crate::view::VIEW_ANNOTATION); `None` for all views.
     pub views: Option<ViewNames>,
     /// Set in the configuration objects of linked sites.
@@ -286,6 +288,7 @@ impl Object {
             origin: None,
             ttl: None,
             allows_unready: false,
+            web_ports: WebPorts::default(),
             views: None,
             sharing: None,
         }

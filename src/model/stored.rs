@@ -24,7 +24,8 @@ use crate::{
     discovery::{GatewayDetails, GatewayObject, HostBackends, IngressFact, ServiceFact},
     resource::{Content, Sharing},
     traffic::{
-        HealthView, PolicyStatus, Probe, ReadinessPolicy, RecordHealth, TierState, WhenNone, failback::PinStatus,
+        HealthView, PolicyStatus, Probe, ReadinessPolicy, RecordHealth, TierState, WebPorts, WhenNone,
+        failback::PinStatus,
     },
     view::ViewNames,
 };
@@ -109,6 +110,8 @@ pub struct StoredObject {
     /// The client rules of the records of a policy's status, by index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     status_rules: Vec<(usize, SortedMap<Arc<str>, HealthView>)>,
+    #[serde(default, skip_serializing_if = "WebPorts::is_empty")]
+    web_ports: WebPorts,
 }
 
 /// The fields of a Service that its first stored form lacks.
@@ -123,6 +126,8 @@ struct ServiceDetails {
     lacks_selector: bool,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     hostnames: Box<[String]>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_source_ranges: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -173,6 +178,7 @@ impl StoredObject {
             ref origin,
             ttl,
             allows_unready,
+            web_ports,
             policy_ttl,
             retry_interval,
             is_host,
@@ -235,10 +241,16 @@ impl StoredObject {
                 Resource::Gateway(GatewayObject { fact: first.fact.clone(), details }.into())
             }
             Resource::Service(first) => {
-                let ServiceDetails { ports, cluster_ips, lacks_selector, hostnames } =
+                let ServiceDetails { ports, cluster_ips, lacks_selector, hostnames, has_source_ranges } =
                     service_details.clone().unwrap_or_default();
-                let service =
-                    ServiceFact { ports, cluster_ips, lacks_selector, hostnames, ..Arc::unwrap_or_clone(first) };
+                let service = ServiceFact {
+                    ports,
+                    cluster_ips,
+                    lacks_selector,
+                    has_source_ranges,
+                    hostnames,
+                    ..Arc::unwrap_or_clone(first)
+                };
                 Resource::Service(service.into())
             }
             Resource::NodeAddresses(mut node) => {
@@ -255,6 +267,7 @@ impl StoredObject {
             origin: origin.clone(),
             ttl,
             allows_unready,
+            web_ports,
             views: views.clone(),
             sharing: sharing.clone(),
         })
@@ -272,6 +285,7 @@ impl From<&Object> for StoredObject {
             ref origin,
             ttl,
             allows_unready,
+            web_ports,
             ref views,
             ref sharing,
         } = *object;
@@ -283,6 +297,7 @@ impl From<&Object> for StoredObject {
             origin: origin.clone(),
             ttl,
             allows_unready,
+            web_ports,
             policy_ttl: None,
             retry_interval: None,
             is_host: false,
@@ -343,6 +358,7 @@ impl From<&Object> for StoredObject {
                     ports: service.ports.clone(),
                     cluster_ips: service.cluster_ips.clone(),
                     lacks_selector: service.lacks_selector,
+                    has_source_ranges: service.has_source_ranges,
                     hostnames: service.hostnames.clone(),
                 };
                 Self { service_details: (details != ServiceDetails::default()).then_some(details), ..common }

@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashMap,
+    fmt::Display,
     net::{IpAddr, SocketAddr},
     pin::pin,
     sync::{Arc, LazyLock, Mutex, Weak},
@@ -12,7 +13,7 @@ use http::{
     HeaderValue, Request, Uri, header,
     uri::{Authority, PathAndQuery},
 };
-use mcdns_model::traffic::{CheckPolicy, Probe, ProbeLimits, Protocol};
+use mcdns_model::traffic::{CheckPolicy, HTTPS, Probe, ProbeLimits, Protocol};
 use rustix::process::{Resource, getrlimit};
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
@@ -32,7 +33,6 @@ use crate::{
 };
 
 const USER_AGENT: &str = concat!("mcdns/", env!("CARGO_PKG_VERSION"));
-const HTTPS_PORT: u16 = 443;
 
 /// What all probes share.
 pub(crate) struct Client {
@@ -136,6 +136,35 @@ impl Client {
         }
     }
 
+    /// Opens a connection for the default check, and closes it at once.
+    pub(crate) async fn knock(&self, address: SocketAddr) -> Outcome {
+        self.connect_if_allowed(address).await.map(|_| Pass::Plain)
+    }
+
+    /// Sends a request that starts no work. A proxy without a backend can send a redirect or a server error, so those prove
+    /// nothing.
+    pub(crate) async fn ask_for_life(&self, address: SocketAddr) -> Outcome {
+        let mut stream = self.connect_if_allowed(address).await?;
+        let request = self.request("OPTIONS", &address, &"*");
+        let head = if address.port() == HTTPS {
+            let config = self.config(Trust::Anything, "http/1.1").await?;
+            let mut stream = tls::connect(&config, &address.ip().into(), stream, tls::UNKNOWN_ISSUER).await?;
+            let head = http_status::fetch(&mut stream, request.as_bytes()).await?;
+            let _ = stream.shutdown().now_or_never();
+            head
+        } else {
+            http_status::fetch(&mut stream, request.as_bytes()).await?
+        };
+        if matches!(head.status, 300..400 | 500..) { Err(Failure::HttpStatus(head.status)) } else { Ok(Pass::Plain) }
+    }
+
+    async fn connect_if_allowed(&self, address: SocketAddr) -> Result<TcpStream, Failure> {
+        match self.limits.refusal(address) {
+            Some(refusal) => Err(Failure::Local(refusal)),
+            None => self.connect(address).await,
+        }
+    }
+
     async fn connect(&self, address: SocketAddr) -> Result<TcpStream, Failure> {
         connection::connect(*self.redirects.get(&address).unwrap_or(&address)).await
     }
@@ -168,7 +197,7 @@ impl Client {
             Protocol::Http | Protocol::Https => {
                 let path: PathAndQuery =
                     check.path.parse().or(Err(Failure::Local("healthCheck.path is not a valid path")))?;
-                let request = self.get_request(&target.authority, &path);
+                let request = self.request("GET", &target.authority, &path);
                 let Head { status, https_location } = http_status::fetch(&mut stream, request.as_bytes()).await?;
                 if target.tls.is_some() {
                     // Servers log a missing close_notify as an error.
@@ -190,7 +219,7 @@ impl Client {
     /// Requests the location of a redirect from the probed address, and returns the status; `None` without a response.
     /// The certificate is not verified, because an HTTP check has no settings for it.
     async fn follow(&self, target: &Target, location: &Uri) -> Option<u16> {
-        let address = SocketAddr::new(target.probe.address, location.port_u16().unwrap_or(HTTPS_PORT));
+        let address = SocketAddr::new(target.probe.address, location.port_u16().unwrap_or(HTTPS));
         if self.limits.refusal(address).is_some() {
             return None;
         }
@@ -198,15 +227,15 @@ impl Client {
         let stream = self.connect(address).await.ok()?;
         let config = self.config(Trust::Anything, "http/1.1").await.ok()?;
         let mut stream = tls::connect(&config, &name, stream, tls::UNKNOWN_ISSUER).await.ok()?;
-        let request = self.get_request(location.authority()?, location.path_and_query()?);
+        let request = self.request("GET", location.authority()?, location.path_and_query()?);
         let head = http_status::fetch(&mut stream, request.as_bytes()).await.ok()?;
         let _ = stream.shutdown().now_or_never();
         Some(head.status)
     }
 
-    fn get_request(&self, host: &Authority, path: &PathAndQuery) -> String {
+    fn request(&self, method: &str, host: &impl Display, path: &impl Display) -> String {
         let agent = self.user_agent.to_str().unwrap_or(USER_AGENT);
-        format!("GET {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n")
+        format!("{method} {path} HTTP/1.1\r\nuser-agent: {agent}\r\nhost: {host}\r\nconnection: close\r\n\r\n")
     }
 }
 

@@ -10,16 +10,20 @@
 //! engine's notice of what has changed, says which probes to start and stop. A `Tracker` applies the thresholds to the
 //! outcomes, and the *quorum* is a majority vote with the peers.
 //!
+//! The default check shares the connections and the `Tracker`. `rounds.rs` paces it for each member, and it has no quorum.
+//!
 //! Probes run on a dedicated thread. The process's other workers may wait for the engine, or be busy with the
 //! handshakes of untrusted clients, and either would make healthy targets time out.
 
 mod attempt;
 mod connection;
 mod connections;
+mod default_check;
 mod grpc;
 mod http_status;
 mod peers;
 mod quorum;
+mod rounds;
 mod schedule;
 mod statistics;
 mod table;
@@ -44,7 +48,7 @@ use mcdns_config::Settings;
 use mcdns_model::{
     check::{Finding, Reason, Severity},
     collections::SortedMap,
-    traffic::Probe,
+    traffic::{CheckTarget, Probe, Watch},
     turns::Lane,
 };
 use mcdns_runtime::{Change, Commit, Source, SourceEvent, SourceId, SourceStatus, State, Subscriber};
@@ -59,6 +63,7 @@ pub use attempt::attempt_once;
 use attempt::{Client, Target};
 use connection::{Failure, Outcome};
 use peers::Exchange;
+use rounds::Rounds;
 use schedule::Attempts;
 pub use statistics::{DURATION_BOUNDS, ProtocolStatistics, Statistics};
 use table::{ProbeId, Table};
@@ -117,6 +122,9 @@ pub struct ProbeSource(Arc<Shared>);
 /// What the tasks share.
 struct Shared {
     table: Mutex<Table>,
+    rounds: Mutex<Rounds>,
+    /// The default check may have its first target.
+    has_targets: Notify,
     findings: Mutex<Findings>,
     /// There may be new results or findings.
     changed: Notify,
@@ -142,6 +150,8 @@ impl Prober {
         client.redirects.extend(redirects.iter().copied());
         let shared = Arc::new(Shared {
             table: Mutex::new(Table::new(name)),
+            rounds: Mutex::new(Rounds::new()),
+            has_targets: Notify::new(),
             findings: Mutex::default(),
             changed: Notify::new(),
             queued: Notify::new(),
@@ -152,6 +162,7 @@ impl Prober {
         let thread = thread.map_err(Error::Thread)?;
         let client = Arc::new(client);
         thread.spawn(report_queue(client.clone(), shared.clone()));
+        thread.spawn(default_check::run(client.clone(), shared.clone()));
         let prober = Self {
             shared: shared.clone(),
             client,
@@ -166,6 +177,14 @@ impl Prober {
     /// Reads the files as [`Prober::open`] does, but opens no socket.
     pub fn check_files(settings: &Settings) -> Result<(), Error> {
         Exchange::check_files(&settings.probes)
+    }
+
+    /// Starts, changes and ends the watches of the default check.
+    fn watch(&self, targets: &SortedMap<CheckTarget, Option<Watch>>) {
+        for (target, watch) in targets {
+            self.shared.update_rounds(|rounds| rounds.watch(target, *watch));
+            self.shared.has_targets.notify_one();
+        }
     }
 
     /// Starts the probes that map to true, and stops the others. Those that start together are spread over at most one
@@ -280,6 +299,7 @@ async fn report_queue(client: Arc<Client>, shared: Arc<Shared>) {
 impl Subscriber for Prober {
     fn commit(&mut self, commit: &Commit, _: &State) {
         self.apply(&commit.traffic.probes, &commit.traffic.probe_lanes);
+        self.watch(&commit.traffic.targets);
     }
 }
 
@@ -313,7 +333,14 @@ impl Source for ProbeSource {
                 let mut findings = lock(&self.0.findings);
                 let is_changed = std::mem::take(&mut findings.is_changed);
                 let status = is_changed.then(|| SourceStatus::with_findings(findings.by_subject.values().cloned()));
-                let changes = if results.is_empty() { Vec::new() } else { vec![Change::Probes(results, flags)] };
+                let states = lock(&self.0.rounds).take_changes();
+                let mut changes = Vec::new();
+                if !results.is_empty() {
+                    changes.push(Change::Probes(results, flags));
+                }
+                if !states.is_empty() {
+                    changes.push(Change::Targets(states));
+                }
                 if !changes.is_empty() || status.is_some() {
                     return SourceEvent::new(Self::ID, changes, status);
                 }
@@ -335,6 +362,16 @@ impl Shared {
         if table.has_changes() {
             self.changed.notify_one();
         }
+    }
+
+    /// Like [`Shared::update`], for the default check.
+    fn update_rounds<T>(&self, change: impl FnOnce(&mut Rounds) -> T) -> T {
+        let mut rounds = lock(&self.rounds);
+        let result = change(&mut rounds);
+        if rounds.has_changes() {
+            self.changed.notify_one();
+        }
+        result
     }
 
     /// Sets or clears the finding about a subject.

@@ -94,6 +94,12 @@ impl Tracker {
         if is_in_doubt && self.local_errors == 0 { missing as usize } else { 0 }
     }
 
+    /// Forgets the outcomes that contradict the verdict, so that a change needs its whole threshold again.
+    pub(crate) fn forget_doubt(&mut self) {
+        self.failures = 0;
+        self.passes = 0;
+    }
+
     /// Starts a hold-down if the address flaps. It is measured from the failure, so that it does not prolong a long
     /// outage.
     fn start_hold(&mut self, interval: Duration, now: Instant) {

@@ -13,7 +13,7 @@ use mcdns_model::{
     InventoryReport, Observation,
     check::Finding,
     report::Lists,
-    traffic::{Probe, ProbeFlags, ProbeResult},
+    traffic::{CheckTarget, Probe, ProbeFlags, ProbeResult, TargetState},
     zone_serial::PublishedSerial,
 };
 use mcdns_zone::{
@@ -85,6 +85,8 @@ pub enum Change {
     Objects(Vec<Observation>, Option<InventoryReport>),
     /// Changed probe results, and their flags.
     Probes(Vec<(Probe, ProbeResult)>, ProbeFlags),
+    /// Changed states of the targets of the default check.
+    Targets(Vec<(CheckTarget, TargetState)>),
     /// New options for the engine, which include static records.
     Options(Box<Options>),
     /// New settings for locating clients and for rotation.

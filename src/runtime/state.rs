@@ -182,7 +182,7 @@ impl State {
             }
             Input::Drain(name, drain) => self.compute(EngineInput::Drain(name, drain), now, &mut commit),
             Input::ConfirmDrain(checkpoint, confirmation) => {
-                self.compute(EngineInput::ConfirmDrain(checkpoint, confirmation), now, &mut commit)
+                self.compute(EngineInput::ConfirmDrain(checkpoint, confirmation), now, &mut commit);
             }
             Input::Release(checksum) if self.reports.release_discovery(&checksum) => {
                 self.substitute();
@@ -397,6 +397,7 @@ impl State {
                 self.set_own_report(version.report, false, now, commit);
             }
             Change::Probes(results, flags) => self.compute(EngineInput::Probes(results, flags), now, commit),
+            Change::Targets(states) => self.compute(EngineInput::Targets(states), now, commit),
             Change::Options(options) => {
                 self.deferred_options = self.deferred_options.is_some().then(|| (*options).clone());
                 let options = withhold_zones(*options, self.deferred_options.is_some());

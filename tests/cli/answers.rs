@@ -36,9 +36,9 @@ fn a_level_without_targets_climbs_by_cname_and_the_whole_chain_is_answered() {
     let program = Program::run(Path::new(CLOUD));
     let reply = program.dig("checkout.shop.galactic.svc.ap-northeast-1c.ap-northeast-1.example.com A");
     let chain = [
-        "checkout.shop.galactic.svc.ap-northeast-1c.ap-northeast-1.example.com. 180 IN CNAME checkout.shop.galactic.svc.ap-northeast-1.example.com.",
-        "checkout.shop.galactic.svc.ap-northeast-1.example.com. 180 IN CNAME checkout.shop.galactic.svc.example.com.",
-        "checkout.shop.galactic.svc.example.com. 180 IN A 192.0.2.41",
+        "checkout.shop.galactic.svc.ap-northeast-1c.ap-northeast-1.example.com. 30 IN CNAME checkout.shop.galactic.svc.ap-northeast-1.example.com.",
+        "checkout.shop.galactic.svc.ap-northeast-1.example.com. 30 IN CNAME checkout.shop.galactic.svc.example.com.",
+        "checkout.shop.galactic.svc.example.com. 30 IN A 192.0.2.41",
     ];
     assert_eq!(reply.answer, chain);
     assert!(reply.is_authoritative(), "{}", reply.text);

@@ -149,7 +149,7 @@ fn a_change_that_cannot_be_made_ends_nobody_and_holds_up_no_other() {
     // With deletions it is made.
     let made = stage.publish(&changed, "theirs").expect_code(0);
     let alias = stage.program().dig("www.example.net A");
-    assert_eq!(alias.answer, ["www.example.net. 180 IN CNAME other.example.com."], "{}", made.summary());
+    assert_eq!(alias.answer, ["www.example.net. 60 IN CNAME other.example.com."], "{}", made.summary());
 }
 
 #[test]

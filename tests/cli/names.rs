@@ -17,7 +17,7 @@ fn explain_names_every_object_that_shares_a_name() {
     let (scratch, name) = (Scratch::new(), "web.shop.galactic.svc.example.com");
     let directory = demo_with(&scratch, &format!("{{dnsName: {name}, recordType: TXT, targets: [note]}}"));
     let zone = run(&["records", &directory]).expect_code(0).stdout;
-    for record in ["60 IN A 192.0.2.11", "180 IN TXT \"note\""] {
+    for record in ["60 IN A 192.0.2.11", "60 IN TXT \"note\""] {
         assert!(zone.contains(&format!("{name}. {record}")), "{zone}");
     }
     let explanation = run(&["explain", name, &directory]).expect_code(0).summary();

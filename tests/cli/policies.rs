@@ -185,7 +185,7 @@ fn the_ttl_in_the_settings_applies_only_to_discovered_names_without_another() {
         &demo.join("settings.yaml"),
         &format!("{settings}memberSelector: {{matchLabels: {{mcdns.io/publish: 'true'}}}}\n"),
     );
-    assert_eq!(ttl_in(&demo, WEB), "180");
+    assert_eq!(ttl_in(&demo, WEB), "30");
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn the_annotation_overrides_that_of_external_dns_unless_it_is_invalid() {
 #[test]
 fn the_lowest_ttl_that_is_set_applies_and_a_high_one_defeats_a_check() {
     for (annotated, of_policy, ttl, warns) in [
-        (None, None, "60", false),
+        (None, None, "30", false),
         (None, Some(300), "300", true),
         (None, Some(60), "60", false),
         (Some(61), Some(300), "61", true),

@@ -168,6 +168,7 @@ emptyLevels                                 climb                       default
 statusEntries                               all                         default
 allowLoopbackTargets                        false                       default
 clients.geoipDatabase                       -                           default
+probes.defaultCheck                         true                        default
 probes.allowedNetworks                      -                           default
 probes.allowedPorts                         -                           default
 probes.vantagePoint                         -                           default
@@ -189,7 +190,7 @@ dnsEndpoints.groups                         multiclusterdns.kubefed.io  default
 dnsEndpoints.read                           -                           default
 dnsEndpoints.view                           -                           default
 sources.discovery.annotationPrefix          -                           default
-sources.discovery.ttl                       60                          default
+sources.discovery.ttl                       -                           default
 admin.listen                                127.0.0.1:8080              default
 admin.authenticate                          actions                     default
 admin.trustLoopback                         true                        default

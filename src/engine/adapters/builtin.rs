@@ -19,6 +19,7 @@ use mcdns_model::{
     export::{Export, Forwarding, MissingAddress},
     help,
     shared::Shared,
+    traffic::WebPorts,
 };
 
 use super::{annotations::with_targets, backends::Backends, view::View};
@@ -62,6 +63,7 @@ pub(super) fn export_levels(
     let export = Export {
         without_address: if is_exposed { MissingAddress::Pending } else { MissingAddress::NotExposed },
         endpoints: view.own_endpoints(service),
+        web_ports: service.web_ports(),
         ..Export::new(source, cluster.clone(), addresses)
     };
     view.export(&view.workload(WorkloadKind::Service), export.clone());
@@ -165,7 +167,11 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
         if *is_idle_canary {
             forwarding.path.block(&export.addresses, &format!("the canary {workload} has weight 0"));
         }
-        view.export_host(&workload, &host, Export { forwarding: Some(forwarding.into()), ..export });
+        view.export_host(
+            &workload,
+            &host,
+            Export { forwarding: Some(forwarding.into()), web_ports: WebPorts::OF_PROXY, ..export },
+        );
     }
 }
 

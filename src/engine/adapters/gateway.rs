@@ -11,6 +11,7 @@ use mcdns_model::{
     collections::SortedMap,
     discovery::{Annotations, GatewayDetails, GatewayFact, GatewayObject, Listener, Parent, Route, SourceKind},
     export::Export,
+    traffic::WebPorts,
 };
 
 pub(super) use self::history::carry_over;
@@ -107,7 +108,7 @@ fn route(view: &mut View<'_>, route: &Route, details: &GatewayDetails, annotatio
         let field = if is_annotated { "metadata.annotations" } else { "spec.hostnames" };
         let mut export = served.into_export(SourceKind::GatewayRoutes, cluster, details.allows_unready);
         view.check_proxy(&mut export, &ports, &mut proxies);
-        view.export_host(&workload, &host, Export { ttl, field, ..export });
+        view.export_host(&workload, &host, Export { ttl, field, web_ports: WebPorts::among(&ports), ..export });
     }
 }
 

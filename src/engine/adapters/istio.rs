@@ -12,6 +12,7 @@ use mcdns_model::{
     check::{Finding, Reason, Severity, shorten},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     discovery::{IstioRule, RouteBackends, RouterFact, RouterObject, VirtualService},
+    traffic::WebPorts,
 };
 
 use self::parent::Parent;
@@ -74,7 +75,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &Virtual
             view.report(Finding::new(Reason::HostWithoutListener, message).field(view.host_field()).help(help));
         }
     }
-    view.export_route(object, hosts);
+    view.export_route(object, WebPorts::OF_PROXY, hosts);
 }
 
 /// Replaces each wildcard that no Gateway serves as a whole with the Gateways' hosts that it covers.

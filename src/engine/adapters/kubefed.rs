@@ -129,12 +129,16 @@ impl<'a> Objects<'a> {
     /// Derives the export of the Service or Ingress in a member.
     pub(super) fn export(self, model: &Model, cluster: &ClusterName) -> Option<Export<&'a [LoadBalancerItem]>> {
         let load_balancers = |object: &'a Arc<Object>| {
-            if let Resource::LoadBalancer(addresses) = &object.resource { Some(addresses) } else { None }
+            if let Resource::LoadBalancer(addresses) = &object.resource {
+                Some((addresses, object.web_ports))
+            } else {
+                None
+            }
         };
-        let (addresses, endpoints) = match self.members {
+        let ((addresses, web_ports), endpoints) = match self.members {
             _ if model.reported.replaces(cluster, self.member_kinds()[0]) => {
                 let backend = self.backends.get(cluster)?;
-                (backend.addresses.as_ref()?, backend.endpoints)
+                ((backend.addresses.as_ref()?, backend.web_ports), backend.endpoints)
             }
             Members::Services(shards) => {
                 let shard = shards.get(cluster)?;
@@ -152,6 +156,7 @@ impl<'a> Objects<'a> {
             endpoints,
             allows_unready,
             is_held,
+            web_ports,
             ..Export::new(SourceKind::KubeFed, cluster.clone(), &addresses[..])
         })
     }

@@ -6,6 +6,7 @@ use mcdns_model::{
     NamespacedName, Timestamp,
     check::{Finding, Reason, Severity, shorten, suggestion},
     discovery::{OpenShiftRoute, ROUTER_ANNOTATION, RouterFact, RouterObject, RouterVerdict, targets},
+    traffic::WebPorts,
 };
 
 use super::{route::Served, view::View};
@@ -49,7 +50,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, route: &OpenShi
         hosts.extend(names.into_iter().map(|host| (host, served.clone())));
     }
     report_verdicts(view, route);
-    view.export_route(object, hosts);
+    view.export_route(object, WebPorts::OF_PROXY, hosts);
 }
 
 /// Keeps only the router that the Route's annotation names. Without that annotation, reports if the routers have

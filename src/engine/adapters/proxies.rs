@@ -13,8 +13,9 @@ use mcdns_model::{
     LoadBalancerItem, NamespacedName, Resource, ResourceKind, Scope,
     collections::{SortedMap, SortedSet},
     discovery::WEB_PORTS,
-    export::{Export, Hop, HopState, Path},
+    export::{Export, Forwarding, Hop, HopState, Path},
     shared::Shared,
+    traffic::WebPorts,
 };
 
 use super::{references::Reference, view::View};
@@ -48,9 +49,28 @@ impl View<'_> {
         let mut known = KnownProxies::default();
         for (_, export) in &mut exports {
             self.check_proxy(export, &WEB_PORTS, &mut known);
+            export.web_ports = self.web_ports_behind_proxies(export);
             self.lists.share(export);
         }
         self.output.exports = exports;
+    }
+
+    /// Returns the ports of an export for the default check, given the Services of its proxies. Anyone can annotate any
+    /// target, so only the addresses in a status are checked.
+    fn web_ports_behind_proxies(&self, export: &Export) -> WebPorts {
+        let Some(Forwarding { path, .. }) = export.forwarding.as_deref() else { return export.web_ports };
+        let services = path.proxies.iter().filter_map(|name| {
+            match self.model.resource(ResourceKind::DiscoveredService, &self.key.scope, name)? {
+                (_, Resource::Service(service)) => Some(service),
+                _ => None,
+            }
+        });
+        let is_restricted = path.is_internal || services.clone().any(|service| service.has_source_ranges);
+        if export.web_ports.is_empty() || export.target_annotation.is_some() || is_restricted {
+            return WebPorts::default();
+        }
+        let is_of_service = |item| services.clone().any(|service| service.load_balancer.contains(item));
+        WebPorts { is_of_service: export.addresses.iter().all(is_of_service), ..export.web_ports }
     }
 
     /// Adds to an export the Services that have its addresses and one of `ports`, or else those of its Gateways.

@@ -9,6 +9,7 @@ use mcdns_model::{
     collections::SortedSet,
     discovery::{RouterObject, SourceKind},
     export::{Export, Forwarding},
+    traffic::WebPorts,
 };
 
 use super::{annotations::with_targets, backends::Backends, provider, view::View};
@@ -58,6 +59,7 @@ impl View<'_> {
     pub(super) fn export_route<'r>(
         &mut self,
         route: &RouterObject,
+        web_ports: WebPorts,
         hosts: impl IntoIterator<Item = (String, Served<'r>)>,
     ) {
         let (Some(cluster), Some(kind)) = (self.member(), self.key.kind.workload_kind()) else { return };
@@ -69,7 +71,11 @@ impl View<'_> {
             served.forwarding.path.is_challenge = route.is_challenge;
             let field = if annotated.contains(&host) { "metadata.annotations" } else { host_field };
             let export = served.into_export(source, cluster, route.allows_unready);
-            self.export_host(&workload, &host, Export { ttl, field, ..with_targets(export, &route.annotations) });
+            self.export_host(
+                &workload,
+                &host,
+                Export { ttl, field, web_ports, ..with_targets(export, &route.annotations) },
+            );
         }
     }
 

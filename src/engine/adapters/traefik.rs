@@ -9,6 +9,7 @@ use mcdns_model::{
     check::{Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedSet},
     discovery::{HostMatch, RouteBackends, RouterFact, RouterObject, TraefikRule},
+    traffic::WebPorts,
 };
 
 use super::{backends::RuleTable, references::Reference, route::Served, view::View};
@@ -65,7 +66,7 @@ pub(super) fn derive(view: &mut View<'_>, object: &RouterObject, rules: &[Traefi
         }
         (host, served)
     });
-    view.export_route(object, served);
+    view.export_route(object, WebPorts::OF_PROXY, served);
 }
 
 /// Collects the rules of the children of the route that is being processed, at any depth.

@@ -1,13 +1,13 @@
 //! Applies the inputs other than objects, such as an operator's commands and the results of probes. `input.rs` describes
 //! them.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use mcdns_dns::{OwnerName, Soa};
 use mcdns_model::{
     ClusterName, Timestamp,
     collections::SortedSet,
-    traffic::{Confirmation, Drain, DrainStatus, Probe, ProbeFlags, ProbeResult},
+    traffic::{CheckTarget, Confirmation, Drain, DrainStatus, Probe, ProbeFlags, ProbeResult, TargetState},
 };
 use mcdns_zone::{Patch, PatchError};
 
@@ -88,6 +88,32 @@ impl Engine {
             self.update(&touched, &[])
         };
         Update { asked: Some(reason), causes: Causes::all("health checks"), ..update }
+    }
+
+    pub(super) fn apply_target_states(
+        &mut self,
+        states: Vec<(CheckTarget, TargetState)>,
+        now: Option<Timestamp>,
+    ) -> Update {
+        self.facts.advance_clock(now);
+        let members = states.iter().map(|(target, _)| target.member.clone()).collect();
+        let (touched, reason) = self.traffic.apply_target_states(states);
+        let update = if self.review_load_balancers(&members) {
+            self.facts.stage(touched);
+            self.tick(self.facts.now())
+        } else {
+            self.update(&touched, &[])
+        };
+        Update { asked: reason.or(update.asked), causes: Causes::all("health checks"), ..update }
+    }
+
+    /// Passes what the default check says about these members on to their judgement. Returns whether that has changed.
+    pub(super) fn review_load_balancers(&mut self, members: &BTreeSet<ClusterName>) -> bool {
+        let mut has_changed = false;
+        for member in members {
+            has_changed |= self.facts.set_load_balancers(member, self.traffic.targets().summary(member));
+        }
+        has_changed
     }
 
     pub(super) fn set_local_drain(&mut self, name: &Arc<str>, drain: Option<Drain>, now: Option<Timestamp>) -> Update {

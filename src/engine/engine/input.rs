@@ -9,7 +9,7 @@ use mcdns_dns::OwnerName;
 use mcdns_model::{
     ClusterName, InventoryReport, Observation, Timestamp,
     report::Substitution,
-    traffic::{Confirmation, Drain, Probe, ProbeFlags, ProbeResult},
+    traffic::{CheckTarget, Confirmation, Drain, Probe, ProbeFlags, ProbeResult, TargetState},
 };
 
 use super::{Engine, PeerInputs};
@@ -30,6 +30,8 @@ pub enum Input<'a> {
     Tick,
     /// The results of probes. Those that no record or member uses are ignored.
     Probes(Vec<(Probe, ProbeResult)>, ProbeFlags),
+    /// The states of targets of the default check. Those that no record uses are ignored.
+    Targets(Vec<(CheckTarget, TargetState)>),
     /// New options, for instance after a master file has changed. Everything is recomputed.
     Options(Options),
     /// All dynamic records of a zone.
@@ -48,6 +50,7 @@ pub enum Input<'a> {
 
 /// Data that takes effect with the next step.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a value is passed on at once, and never stored")]
 pub enum Staged {
     /// Which lists this server takes from its site's report instead of reading them.
     Substitution(Substitution),
@@ -116,6 +119,7 @@ impl Engine {
             }
             Input::Tick => self.tick(now),
             Input::Probes(results, flags) => self.apply_probes(results, &flags, now),
+            Input::Targets(states) => self.apply_target_states(states, now),
             Input::Options(options) => self.replace_options(options, now),
             Input::DynamicRecords(apex, records) => self.replace_dynamic_records(&apex, &records),
             Input::Cordon(cluster, cordoned) => self.request_cordon(&cluster, cordoned, now),

@@ -176,6 +176,8 @@ impl Engine {
     /// Composes the affected names, and applies the differences to the snapshots.
     pub(super) fn patch(&mut self, affected: AffectedNames) -> Update {
         self.traffic.reconcile_probes();
+        let members = self.traffic.reconcile_targets();
+        self.review_load_balancers(&members);
         let imports = self.facts.take_changed_imports(matches!(affected, AffectedNames::All), self.layers.views());
         self.checks.note_affected(&affected);
         let mut update = self.layers.patch(&self.facts, &mut self.traffic, affected, imports);

@@ -14,6 +14,7 @@ use mcdns_model::{
     collections::SortedMap,
     member::{CheckState, ClusterCheck, ClusterPhase, Conditions, Evidence, Health, Judgement, RecentChange, Sibling},
     site::SiteName,
+    traffic::LoadBalancers,
 };
 use mcdns_zone::Levels;
 
@@ -25,6 +26,7 @@ use crate::{
 
 /// One cluster that the host knows.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct ClusterState {
     /// Its entry in the inventory.
     pub object: Arc<Object>,
@@ -42,6 +44,12 @@ pub struct ClusterState {
     is_suspected: bool,
     /// See [`Judgement::change`].
     pub(crate) change: Option<RecentChange>,
+    /// What the default check says.
+    pub(crate) load_balancers: LoadBalancers,
+    /// Its standing if the default check said nothing.
+    declared: Standing,
+    /// See [`Judgement::proof_until`].
+    pub(crate) proof_until: Option<Timestamp>,
     /// See [`Judgement::next`].
     next: Option<Timestamp>,
     /// Whether its targets are used in answers, given its health, its check and its cordon.
@@ -58,6 +66,21 @@ pub struct ClusterState {
     pub site: Option<SiteName>,
     /// The other members that appear to be the same cluster. A restored clone does too, so nothing acts on them.
     pub twins: Vec<ClusterName>,
+}
+
+/// The phase of a cluster, and its recent change.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Standing {
+    pub(crate) phase: ClusterPhase,
+    pub(crate) change: Option<RecentChange>,
+}
+
+impl Standing {
+    /// Whether the records that use the cluster compute to the same result with either.
+    fn is_equivalent(self, other: Self) -> bool {
+        discriminant(&self.phase) == discriminant(&other.phase)
+            && self.change.map(|change| change.before) == other.change.map(|change| change.before)
+    }
 }
 
 /// All clusters that the host knows.
@@ -103,10 +126,20 @@ impl ClusterState {
         self.health != Health::Ready || self.phase.is_withdrawn()
     }
 
+    /// Returns its standing with or without the evidence of the default check.
+    pub(crate) fn standing(&self, has_default_check: bool) -> Standing {
+        if has_default_check { Standing { phase: self.phase, change: self.change } } else { self.declared }
+    }
+
     /// Returns it as one member of a workload. Nobody waits for a member that a Remedy has taken out.
-    pub(crate) fn sibling(&self, has_backends: bool, passes: Option<bool>) -> Sibling {
+    pub(crate) fn sibling(
+        &self,
+        Standing { phase, change }: Standing,
+        has_backends: bool,
+        passes: Option<bool>,
+    ) -> Sibling {
         let can_serve = has_backends && !self.fact().is_under_traffic_control;
-        Sibling { phase: self.phase, change: self.change, is_suspected: self.is_suspected, can_serve, passes }
+        Sibling { phase, change, is_suspected: self.is_suspected, can_serve, passes }
     }
 
     pub(crate) fn check_state(&self) -> Option<CheckState> {
@@ -130,9 +163,12 @@ impl ClusterState {
 
     /// Whether the records that use this cluster compute to the same result with either state.
     fn is_equivalent_for_records(&self, other: &Self) -> bool {
-        discriminant(&self.phase) == discriminant(&other.phase)
+        self.standing(true).is_equivalent(other.standing(true))
+            && self.declared.is_equivalent(other.declared)
             && self.is_suspected == other.is_suspected
-            && self.change.map(|change| change.before) == other.change.map(|change| change.before)
+            && self.proof_until == other.proof_until
+            && (self.fact().is_host, self.fact().is_unchecked()) == (other.fact().is_host, other.fact().is_unchecked())
+            && self.site == other.site
             && self.locality == other.locality
             && self.observed == other.observed
             && self.twins == other.twins
@@ -158,13 +194,19 @@ impl Clusters {
             let cordoned = self.review_cordon(name, cluster);
             let before = self.states.get(name);
             let previous_check = before.and_then(|state| state.check.as_ref());
-            let check = cluster.check.as_ref().map(|url| ClusterCheck::of(url, previous_check));
+            let check = cluster.check.as_ref().filter(|_| !cluster.is_unchecked());
+            let check = check.map(|url| ClusterCheck::of(url, previous_check));
             let first_unready = self.first_unready.remove(name);
             let judged =
                 before.filter(|state| state.conditions.ready.is_some() && !state.fact().is_under_traffic_control);
-            let previous = judged.map(|state| (state.phase, state.change));
-            let evidence =
-                Evidence { check: check.as_ref(), is_cordoned: cordoned, first_unready, previous, ..evidence };
+            let load_balancers = before.map_or_default(|state| state.load_balancers);
+            let judge = |load_balancers, previous: Option<Standing>| {
+                let previous = previous.map(|Standing { phase, change }| (phase, change));
+                let check = check.as_ref();
+                Evidence { check, load_balancers, is_cordoned: cordoned, first_unready, previous, ..evidence }
+                    .judge(&options.health, now)
+            };
+            let declared = judge(LoadBalancers::Undecided, judged.map(|state| state.declared));
             let Judgement {
                 conditions,
                 health,
@@ -174,9 +216,11 @@ impl Clusters {
                 unready_since,
                 wants_probe,
                 is_suspected,
+                proof_until,
                 change,
                 next,
-            } = evidence.judge(&options.health, now);
+            } = judge(load_balancers, judged.map(|state| state.standing(true)));
+            let next = next.into_iter().chain(declared.next).min();
             debug_assert!(next.is_none_or(|next| now < Some(next)), "the judgement of {name} would end at once");
             self.first_unready.extend(first_unready.map(|time| (name.clone(), time)));
             if wants_probe && !before.is_some_and(|state| state.wants_probe) {
@@ -201,6 +245,9 @@ impl Clusters {
                 wants_probe,
                 is_suspected,
                 change,
+                load_balancers,
+                declared: Standing { phase: declared.phase, change: declared.change },
+                proof_until,
                 next,
                 phase,
                 check,

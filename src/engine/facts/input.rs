@@ -12,6 +12,7 @@ use mcdns_model::{
     ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
     member::ClusterCheck,
+    traffic::LoadBalancers,
 };
 
 use super::Facts;
@@ -134,11 +135,25 @@ impl Facts {
     /// Stores the result of a member's check. A new state applies with the next batch, which is then due at once.
     pub(crate) fn set_check(&mut self, name: &ClusterName, check: ClusterCheck) {
         let Some(state) = self.clusters.states.get_mut(name) else { return };
-        if state.check.as_ref().is_none_or(|old| (old.state, old.is_in_doubt) != (check.state, check.is_in_doubt)) {
-            self.clusters.refresh_at = self.now.map(|now| Timestamp(now.0.saturating_add(1)));
-            self.staged.insert(Touched::Cluster(name.clone()));
+        let result = (check.state, check.is_in_doubt);
+        if state.check.replace(check).is_none_or(|old| (old.state, old.is_in_doubt) != result) {
+            self.judge_soon(name);
         }
-        state.check = Some(check);
+    }
+
+    /// Stores what the default check says about a member, like [`Facts::set_check`]. Returns whether that has changed.
+    pub(crate) fn set_load_balancers(&mut self, name: &ClusterName, load_balancers: LoadBalancers) -> bool {
+        let Some(state) = self.clusters.states.get_mut(name) else { return false };
+        let has_changed = std::mem::replace(&mut state.load_balancers, load_balancers) != load_balancers;
+        if has_changed {
+            self.judge_soon(name);
+        }
+        has_changed
+    }
+
+    fn judge_soon(&mut self, name: &ClusterName) {
+        self.clusters.refresh_at = self.now.map(|now| Timestamp(now.0.saturating_add(1)));
+        self.staged.insert(Touched::Cluster(name.clone()));
     }
 
     /// Returns whether the names have changed.

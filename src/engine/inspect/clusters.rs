@@ -233,6 +233,8 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Finding>
     let check = match state.check_state() {
         _ if is_kept => ", but keeps its traffic while its check passes",
         Some(CheckState::Failing) => ", and its check fails",
+        _ if state.phase == ClusterPhase::CheckFailed => ", and its load balancers have stopped accepting connections",
+        _ if state.proof_until.is_some() => ", but its load balancers that answer keep their traffic for up to an hour",
         _ => "",
     };
     let mut help = match (&state.site, failure, cluster.inventory) {
@@ -255,10 +257,13 @@ fn unready(name: &str, state: &ClusterState, namespace: &str) -> Option<Finding>
 
 /// Reports a cluster whose outage continues although its API server has returned.
 fn returning(name: &str, state: &ClusterState) -> Option<Finding> {
-    let (ClusterPhase::Returning { until }, Some(check)) = (state.phase, &state.check) else { return None };
-    let message = format!("{}: {}", PoolState::Returning.brief().about(name), check.reason);
+    let ClusterPhase::Returning { until } = state.phase else { return None };
+    let check = state.check.as_ref().filter(|check| check.state == CheckState::Failing);
+    let reason = check.map_or("its load balancers accept no connections", |check| &check.reason);
+    let message = format!("{}: {reason}", PoolState::Returning.brief().about(name));
     let help = format!("repair what answers the check; its traffic returns when that passes, or at {}", until.to_utc());
-    Some(Finding::new(Reason::ClusterNotReady, message).field("metadata.annotations[mcdns.io/check]").help(help))
+    let finding = Finding::new(Reason::ClusterNotReady, message).help(help);
+    Some(if check.is_some() { finding.field("metadata.annotations[mcdns.io/check]") } else { finding })
 }
 
 /// Returns the finding for a member that has not been read. `records` is the result of `unread_records`.

@@ -3,14 +3,14 @@
 use mcdns_model::{
     ResourceKind,
     check::shorten,
-    traffic::{Location, PoolState},
+    traffic::{Location, PoolState, TargetState},
 };
 
 use super::{ClusterExplanation, Inspector};
 use crate::{
     adapters::Workload,
     report::WorkloadReport,
-    traffic::{ClusterResult, Outcome},
+    traffic::{ClusterResult, Outcome, describe_target},
 };
 
 impl Inspector<'_> {
@@ -67,6 +67,9 @@ impl Inspector<'_> {
         if !report.has_check() && cluster.state().is_working() {
             notes.extend(member.check_state().map(|check| format!("the member's check is {}", check.as_str())));
         }
+        let evaluator = self.layer.context().evaluator();
+        let known = evaluator.target_states(&cluster.pool).filter(|(_, state)| **state != TargetState::Unknown);
+        notes.extend(known.map(|(socket, state)| format!("{socket} {}", describe_target(state))));
         // Every discovered name depends on Services.
         let kinds = workload.member_kinds();
         notes.extend(member.unreadable_for(if kinds.is_empty() { &[ResourceKind::Service] } else { kinds }));

@@ -143,7 +143,9 @@ impl Context<'_> {
         let Some(exporters) = import.shared.get(name).filter(|all| all.len() > 1) else { return rrsets };
         let states = &self.facts.clusters().states;
         let members: Vec<_> = exporters.iter().filter_map(|(cluster, _)| states.get_key_value(cluster)).collect();
-        let phases = phases_together(&members.iter().map(|(_, state)| state.sibling(true, None)).collect::<Vec<_>>());
+        let phases = phases_together(
+            &members.iter().map(|(_, state)| state.sibling(state.standing(true), true, None)).collect::<Vec<_>>(),
+        );
         let best_cluster = phases.iter().map(|phase| BestCluster::of_phase(*phase)).min().unwrap_or_default();
         let phase_of: BTreeMap<_, _> = members.iter().map(|(cluster, _)| *cluster).zip(phases).collect_btree();
         let rank = |cluster: &ClusterName| match phase_of.get(cluster).copied() {

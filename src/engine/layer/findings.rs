@@ -43,6 +43,7 @@ impl Context<'_> {
         let stranded = if claim.follows { Vec::new() } else { self.stranded_findings(computed) };
         let probes = self.evaluator().probe_findings(&computed.traffic).into_iter();
         let probes = probes
+            .chain(self.evaluator().default_check_findings(&computed.traffic))
             .chain(self.evaluator().redirect_finding(&computed.traffic))
             .chain(computed.traffic.family_finding())
             .chain(computed.traffic.passive_findings())

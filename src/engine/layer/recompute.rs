@@ -88,6 +88,7 @@ impl Layer {
         }
         for (key, state) in std::mem::take(&mut self.records) {
             state.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, &key, traffic));
+            step.traffic.replace_targets(&key, &state.targets, &[]);
             state.unresolved.iter().for_each(|unresolved| self.names_to_republish.insert_all(&unresolved.names));
         }
         self.host_users.remove_all();
@@ -296,6 +297,9 @@ impl Layer {
             self.remove_hosts(key, before);
             before.traffic.iter().for_each(|traffic| step.traffic.unregister(self.scope.id, key, traffic));
         }
+        let [old_targets, new_targets] =
+            [&before, &state].map(|one| one.as_ref().map_or_default(|one| &one.targets[..]));
+        step.traffic.replace_targets(key, old_targets, new_targets);
         step.traffic.register(self.scope.id, key, state.as_mut().and_then(|state| state.traffic.as_deref_mut()));
         if let Some(state) = &mut state {
             if !keeps_claims {
@@ -381,6 +385,8 @@ impl Layer {
         let backends = workload.backend_services();
         let traffic =
             context.record_traffic(key, backends, &computed, served, &mut self.siblings.answers).map(Box::new);
+        let is_checked = self.scope.id == LayerId::Union && computed.in_force() && !computed.claims.is_empty();
+        let targets = if is_checked { context.evaluator().wanted_targets(&computed.traffic) } else { Box::default() };
         let usage = context.usage(workload, &computed);
         let named_target = context.named_target(key, workload, &claim, &computed).map(Box::new);
         let ComputedRecord { globals, fallback_ttl, published_ttl, mut claims, mut wanted, .. } = computed;
@@ -405,6 +411,7 @@ impl Layer {
             findings,
             no_targets,
             traffic,
+            targets,
             usage,
         })
     }

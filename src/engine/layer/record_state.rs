@@ -16,7 +16,10 @@ use super::{
     unresolved::UnresolvedNames,
     usage::RecordUsage,
 };
-use crate::{adapters::ClaimRules, traffic::RecordTraffic};
+use crate::{
+    adapters::ClaimRules,
+    traffic::{RecordTraffic, WantedTargets},
+};
 
 /// The parts of a computed record that other records and later changes need.
 #[derive(Debug)]
@@ -40,6 +43,8 @@ pub(crate) struct RecordState {
     /// Set if no cluster has a usable target. Its finding depends on other records, so it is rendered when it is read.
     pub(crate) no_targets: Option<Box<str>>,
     pub(crate) traffic: Option<Box<RecordTraffic>>,
+    /// Its targets of the default check. Only the result for all views together has them.
+    pub(super) targets: WantedTargets,
     pub(crate) usage: RecordUsage,
 }
 

@@ -57,6 +57,8 @@ pub(crate) struct RecordAnswers {
     pub(crate) is_idle: bool,
     pub(crate) goes_to_route53: bool,
     pub(crate) checked: CheckedPools,
+    /// The pools that the default check may lower, each with whether it has a target that accepts connections.
+    pub(crate) default_checked: SortedMap<ClusterName, bool>,
     /// Host names of load balancers that have no address, each with its cluster.
     pub(crate) unresolved: Vec<(ClusterName, Arc<str>)>,
     /// The addresses of the removed pools that other pools still serve.
@@ -98,6 +100,7 @@ impl WorkloadReport {
             is_idle: evaluation.is_idle(),
             goes_to_route53: layer.context().goes_to_route53(&self.record),
             checked: checked_pools(evaluation, options),
+            default_checked: layer.context().evaluator().default_checked_pools(evaluation),
             ..RecordAnswers::default()
         };
         let pools = layer.records().get(key).map_or(&[][..], |state| state.usage.pools_by_set());

@@ -133,7 +133,10 @@ impl NameReport<'_> {
     }
 
     fn health(&self, is_probed: bool) -> String {
-        let Some(check) = &self.evaluation.check else { return "not configured".to_owned() };
+        let Some(check) = &self.evaluation.check else {
+            let has_stopped = self.audience.pools.iter().any(|pool| !pool.stopped.is_empty());
+            return if has_stopped { "the default check" } else { "not configured" }.to_owned();
+        };
         let path = if matches!(check.protocol, Protocol::Http | Protocol::Https) { &*check.path } else { "" };
         let state = match (is_probed, self.audience.health.addresses.values().any(|verdict| verdict.is_decided())) {
             (true, _) => "",

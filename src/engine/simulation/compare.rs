@@ -156,7 +156,7 @@ impl RecordChange<'_> {
         }
         let failed = pools_in(before).chain(pools_in(after)).filter(|pool| self.removed.contains(*pool));
         let detected = match self.event {
-            PoolEvent::Failure(detector) => detector.detect(&failed.collect::<Vec<_>>(), &self.before.checked),
+            PoolEvent::Failure(detector) => detector.detect(&failed.collect::<Vec<_>>(), self.before),
             _ => Detected::default(),
         };
         let remaining = self.after.remaining.iter().filter(|one| pools_in(after).any(|pool| *pool == one.pool));
@@ -174,7 +174,7 @@ impl RecordChange<'_> {
             fallback_names: self.fallback_names(name),
             remaining_addresses: remaining.map(|one| one.address.clone()).collect_btree(),
             lost_type: lost_family.map(|family| family.record_type().to_string()),
-            ttl: Some(self.before.ttl),
+            ttl: self.before.ttl,
             move_seconds: if is_moved { self.move_time(&detected).map(whole_seconds) } else { None },
             detection: detected.detection,
             member_check: detected.member_check,

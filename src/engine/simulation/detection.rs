@@ -9,11 +9,11 @@ use mcdns_model::{
     ClusterName, Inventory,
     collections::SortedMap,
     member::{CheckOutlook, CheckState, Health, HealthMode, HealthOptions, Witness},
-    traffic::CheckUrl,
+    traffic::{CheckPolicy, CheckUrl},
 };
 
 use super::result::{Detection, MemberChecks, SimulatedCheck, whole_seconds};
-use crate::{engine::Engine, facts::ClusterState, report::CheckedPools};
+use crate::{engine::Engine, facts::ClusterState, report::RecordAnswers};
 
 /// What would notice the loss of each member that this site does not probe.
 pub type Witnesses = BTreeMap<ClusterName, Witness>;
@@ -24,6 +24,8 @@ pub(super) struct Detector {
     pub(super) failed_host: Option<ClusterName>,
     /// The states of the failed members before the failure, unless the host is among them.
     members: SortedMap<ClusterName, ClusterState>,
+    /// Those of them that the default check notices.
+    noticed: BTreeSet<ClusterName>,
     witnesses: Witnesses,
     options: HealthOptions,
 }
@@ -75,26 +77,32 @@ impl Detector {
             Some(_) => SortedMap::new(),
             None => members().map(|(name, state)| (name.clone(), state.clone())).collect(),
         };
-        Self { failed_host, members, witnesses: witnesses.clone(), options: engine.facts().options().health }
+        let noticed = engine.traffic().targets().noticed_among(failed);
+        Self { failed_host, members, noticed, witnesses: witnesses.clone(), options: engine.facts().options().health }
     }
 
     /// Returns what notices the failure of these pools of a record.
-    pub(super) fn detect(&self, pools: &[&ClusterName], checked: &CheckedPools) -> Detected {
-        let withdrawals = || pools.iter().map(|pool| self.withdrawal(pool, checked));
+    pub(super) fn detect(&self, pools: &[&ClusterName], record: &RecordAnswers) -> Detected {
+        let withdrawals = || pools.iter().map(|pool| self.withdrawal(pool, record));
         let Some(reported) = withdrawals().max() else { return Detected::default() };
         let time = withdrawals().try_fold(Duration::ZERO, |longest, one| Some(longest.max(one.time()?)));
         let member_check = if let Withdrawal::MemberCheck(_, member) = reported { Some(member.clone()) } else { None };
         Detected { detection: Some(reported.detection()), time, member_check }
     }
 
-    fn withdrawal<'a>(&self, pool: &'a ClusterName, checked: &CheckedPools) -> Withdrawal<'a> {
-        if let Some(time) = checked.get(pool) {
+    fn withdrawal<'a>(&self, pool: &'a ClusterName, record: &RecordAnswers) -> Withdrawal<'a> {
+        if let Some(time) = record.checked.get(pool) {
             return Withdrawal::HealthCheck(*time);
         }
         let Some(state) = self.members.get(pool) else { return Withdrawal::Never };
-        match self.check_time(pool, state) {
-            Some(time) => Withdrawal::MemberCheck(time, pool),
-            None => Withdrawal::GracePeriod(self.options.worst_case(self.witness(pool, state), CheckOutlook::Nothing)),
+        let has_own_target = record.default_checked.get(pool).filter(|_| self.noticed.contains(pool));
+        let until_stopped = CheckPolicy::of_default_check().detection_time();
+        let worst_case = |outlook| self.options.worst_case(self.witness(pool, state), outlook);
+        match (has_own_target, self.check_time(pool, state)) {
+            (Some(true), _) => Withdrawal::HealthCheck(until_stopped),
+            (_, Some(time)) => Withdrawal::MemberCheck(time, pool),
+            (Some(false), None) => Withdrawal::HealthCheck(worst_case(CheckOutlook::FailsWithin(until_stopped))),
+            (None, None) => Withdrawal::GracePeriod(worst_case(CheckOutlook::Nothing)),
         }
     }
 
@@ -131,6 +139,7 @@ impl Detector {
                     checks.working.push(SimulatedCheck { cluster, url, seconds: whole_seconds(time) });
                 }
                 (Some(check), None) => checks.unusable.extend([(cluster, check.reason.clone())]),
+                (None, _) if self.noticed.contains(member) => {}
                 (None, _) if state.fact().inventory.is_none() && !state.fact().is_host => checks.missing.push(cluster),
                 (None, _) => {}
             }

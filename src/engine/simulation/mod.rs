@@ -108,6 +108,7 @@ impl Simulator {
         let unready: Vec<_> = unready.collect();
         self.copy.simulate_failed_checks(&failed);
         self.copy.step(&unready, None);
+        self.copy.step(Input::Targets(self.copy.traffic().targets().states_without(&failed)), None);
         self.set_failing(&failing(&failed));
         let simulation = self.compare(&failed, PoolEvent::Failure(&detector));
         let unchecked = self.served.values().flat_map(|record| {

@@ -67,10 +67,13 @@ impl Model {
             ResourceKind::Service => {
                 let shard = self.services.get(&name)?.shards.get(cluster)?;
                 backend.addresses = shard.service.as_ref().and_then(addresses);
+                backend.web_ports = shard.service.as_ref().map_or_default(|service| service.web_ports);
                 backend.endpoints = shard.known_endpoints();
             }
             ResourceKind::Ingress => {
-                backend.addresses = addresses(self.ingresses.get(&name)?.shards.get(cluster)?);
+                let ingress = self.ingresses.get(&name)?.shards.get(cluster)?;
+                backend.addresses = addresses(ingress);
+                backend.web_ports = ingress.web_ports;
                 let rules = self.resource(ResourceKind::IngressBackends, &key.scope, &name);
                 if let Some((_, Resource::IngressBackends(rules))) = rules {
                     backend.rules.clone_from(rules);

@@ -93,7 +93,7 @@ fn the_advice_moves_only_the_contested_name(
         server.load(vec![host_object(ResourceKind::Domain, SYSTEM, "galactic", Resource::Domain(fact.into()))]);
     }
     let moved =
-        |line: String| if line.starts_with(&format!("{name} 180 A ")) { line.replace(".0.1", ".0.2") } else { line };
+        |line: String| if line.starts_with(&format!("{name} 30 A ")) { line.replace(".0.1", ".0.2") } else { line };
     let expected: Vec<_> = server.served().into_iter().map(moved).collect();
     assert_eq!(server.rrsets_at(name), ["A 10.0.0.1"]);
 

@@ -50,7 +50,7 @@ fn d20_the_older_of_two_records_keeps_the_prefix() {
         created(service_record("test", "other", prefix("foo")), 100),
     ]);
     let foo = |federation: &Federation| federation.served().into_iter().find(|line| line.starts_with("foo."));
-    assert_eq!(foo(&federation).as_deref(), Some("foo.example.com 180 CNAME other.test.galactic.svc.example.com."));
+    assert_eq!(foo(&federation).as_deref(), Some("foo.example.com 30 CNAME other.test.galactic.svc.example.com."));
     assert_eq!(
         conditions(&federation, RecordKind::Service, "nginx"),
         "NameTaken foo.example.com belongs to ServiceDNSRecord test/other"
@@ -63,7 +63,7 @@ fn d20_the_older_of_two_records_keeps_the_prefix() {
     let published = federation.endpoints(RecordKind::Service);
     assert_eq!(published.len(), 3, "the loser loses that name alone: {published:?}");
     federation.load(vec![gone(service_record("test", "other", prefix("foo")).key)]);
-    assert_eq!(foo(&federation), Some(lines("foo.example.com 180 CNAME P.example.com.").remove(0)));
+    assert_eq!(foo(&federation), Some(lines("foo.example.com 30 CNAME P.example.com.").remove(0)));
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn a_claim_counts_even_if_its_record_publishes_nothing() {
     assert_eq!(federation.served(), Vec::<String>::new());
     assert!(conditions(&federation, RecordKind::Ingress, "second").starts_with("NameTaken www.example.com belongs to"));
     federation.load(vec![ingress_of("first", "10.20.30.1")]);
-    assert_eq!(federation.served(), ["www.example.com 180 A 10.20.30.1"]);
+    assert_eq!(federation.served(), ["www.example.com 30 A 10.20.30.1"]);
 }
 
 #[test]
@@ -89,10 +89,10 @@ fn without_a_time_the_names_of_the_objects_decide() {
         ingress_of("a", "10.0.0.1"),
         ingress_of("b", "10.0.0.2"),
     ]);
-    assert_eq!(federation.served(), ["www.example.com 180 A 10.0.0.1"]);
+    assert_eq!(federation.served(), ["www.example.com 30 A 10.0.0.1"]);
     // A time, however late, is older than none.
     federation.load(vec![created(ingress_record("b", &["www.example.com"]), 4_000_000_000)]);
-    assert_eq!(federation.served(), ["www.example.com 180 A 10.0.0.2"]);
+    assert_eq!(federation.served(), ["www.example.com 30 A 10.0.0.2"]);
 }
 
 #[test]
@@ -105,9 +105,9 @@ fn an_older_host_takes_one_level_of_a_service_and_no_more() {
         ingress_of("web", "10.0.0.1"),
     ]);
     let expected = lines(
-        "P.us.example.com 180 A 10.0.0.1
-         P.us1.us.example.com 180 A 10.20.30.1
-         P.example.com 180 A 10.20.30.1",
+        "P.us.example.com 30 A 10.0.0.1
+         P.us1.us.example.com 30 A 10.20.30.1
+         P.example.com 30 A 10.20.30.1",
     );
     let served = |federation: &Federation| {
         let mut lines = federation.served();
@@ -124,7 +124,7 @@ fn an_older_host_takes_one_level_of_a_service_and_no_more() {
     assert_eq!(federation.findings(), ["name-taken"], "a lost level is reported as any other name");
     // A younger host loses to the service.
     federation.load(vec![created(ingress_record("web", &[host]), 300)]);
-    assert!(served(&federation).contains(&lines("P.us.example.com 180 A 10.20.30.1")[0]));
+    assert!(served(&federation).contains(&lines("P.us.example.com 30 A 10.20.30.1")[0]));
     assert!(conditions(&federation, RecordKind::Ingress, "web").starts_with("NameTaken"));
 }
 
@@ -133,7 +133,7 @@ fn a_level_that_is_claimed_but_not_published_does_not_climb() {
     let host = "nginx.test.galactic.svc.eu.example.com";
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1; c2 eu/eu1: -");
     federation.load(vec![created(service_record("test", "nginx", ServiceRecordFact::default()), 200)]);
-    let climbs = lines("P.eu.example.com 180 CNAME P.example.com.");
+    let climbs = lines("P.eu.example.com 30 CNAME P.example.com.");
     assert!(federation.served().contains(&climbs[0]));
     federation.load(vec![created(ingress_record("web", &[host]), 100)]);
     assert!(!federation.served().iter().any(|line| line.starts_with(host)), "{:?}", federation.served());
@@ -150,8 +150,8 @@ fn two_services_with_one_external_name_collide_on_all_levels() {
     assert_eq!(
         federation.served(),
         lines(
-            "P.us.example.com 180 CNAME P.example.com.
-             P.us1.us.example.com 180 CNAME P.us.example.com."
+            "P.us.example.com 30 CNAME P.example.com.
+             P.us1.us.example.com 30 CNAME P.us.example.com."
         )
     );
     assert_eq!(federation.endpoints(RecordKind::Service), Vec::<String>::new());
@@ -187,7 +187,7 @@ fn a_domain_may_say_who_claims_names() {
     assert!(federation.conditions(RecordKind::Service).starts_with("!Accepted:NamespaceNotAllowed"));
     assert!(federation.conditions(RecordKind::Service).ends_with("!Ready:NotAccepted"));
     // The host outside the Domain is still published.
-    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.example.net 180 A 10.20.30.1"]);
+    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.example.net 60 A 10.20.30.1"]);
     assert!(federation.conditions(RecordKind::Ingress).starts_with("!Accepted:NamespaceNotAllowed"));
     assert!(federation.conditions(RecordKind::Ingress).ends_with("!Ready:OutsideZones"));
     federation.load(vec![only(&["shop", "test"])]);
@@ -205,9 +205,9 @@ fn a_child_domain_says_who_claims_names_below_its_cut_whatever_domain_the_record
     assert_eq!(
         federation.endpoints(RecordKind::Service),
         lines(
-            "P.example.com 180 A 10.20.30.1 10.20.30.2
-             P.us.example.com 180 A 10.20.30.1
-             P.us1.us.example.com 180 A 10.20.30.1"
+            "P.example.com 60 A 10.20.30.1 10.20.30.2
+             P.us.example.com 60 A 10.20.30.1
+             P.us1.us.example.com 60 A 10.20.30.1"
         )
     );
     let conditions = federation.conditions(RecordKind::Service);
@@ -233,7 +233,7 @@ fn the_older_dns_endpoint_gets_a_name_and_the_other_a_finding() {
     };
     let mut federation = Federation::of("c1 us/us1: 10.20.30.1");
     federation.load(vec![foreign("a", "CNAME", "elsewhere.example.org", 200), foreign("b", "A", "10.0.0.2", 100)]);
-    assert_eq!(federation.served(), ["api.example.com 180 A 10.0.0.2"]);
+    assert_eq!(federation.served(), ["api.example.com 60 A 10.0.0.2"]);
     let explained = federation.engine.inspect().explain(&OwnerName::parse("api.example.com").expect("a name"));
     assert!(explained.verdict.contains("DNSEndpoint test/b"), "{}", explained.verdict);
     let reported = federation.engine.inspect().diagnose();

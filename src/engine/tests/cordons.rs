@@ -40,11 +40,11 @@ const BOTH: &str = "c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2";
 #[case::one_of_two_and_its_levels_climb(
     BOTH, &["c2"],
     "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
-    "P.eu.example.com 180 CNAME P.example.com.
-     P.eu1.eu.example.com 180 CNAME P.eu.example.com.
-     P.example.com 180 A 10.20.30.1
-     P.us.example.com 180 A 10.20.30.1
-     P.us1.us.example.com 180 A 10.20.30.1",
+    "P.eu.example.com 30 CNAME P.example.com.
+     P.eu1.eu.example.com 30 CNAME P.eu.example.com.
+     P.example.com 30 A 10.20.30.1
+     P.us.example.com 30 A 10.20.30.1
+     P.us1.us.example.com 30 A 10.20.30.1",
     "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterCordoned Ready:Published"
 )]
 #[case::the_last_one_leaves_the_names_empty(
@@ -56,21 +56,21 @@ const BOTH: &str = "c1 us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2";
 #[case::beside_an_unready_one_whose_last_known_targets_stay(
     "c1 !us/us1: 10.20.30.1; c2 eu/eu1: 10.20.30.2", &["c2"],
     "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
-    "P.eu.example.com 180 CNAME P.example.com.
-     P.eu1.eu.example.com 180 CNAME P.eu.example.com.
-     P.example.com 180 A 10.20.30.1
-     P.us.example.com 180 A 10.20.30.1
-     P.us1.us.example.com 180 A 10.20.30.1",
+    "P.eu.example.com 30 CNAME P.example.com.
+     P.eu1.eu.example.com 30 CNAME P.eu.example.com.
+     P.example.com 30 A 10.20.30.1
+     P.us.example.com 30 A 10.20.30.1
+     P.us1.us.example.com 30 A 10.20.30.1",
     "Accepted:Accepted !Conflict:NoConflict Degraded:ClusterUnready Ready:Published"
 )]
 #[case::one_without_the_object_degrades_nothing(
     "c1 us/us1: 10.20.30.1; c2 eu/eu1: -", &["c2"],
     "example.com; c1 us/us1: 10.20.30.1; c2 eu/eu1: ",
-    "P.eu.example.com 180 CNAME P.example.com.
-     P.eu1.eu.example.com 180 CNAME P.eu.example.com.
-     P.example.com 180 A 10.20.30.1
-     P.us.example.com 180 A 10.20.30.1
-     P.us1.us.example.com 180 A 10.20.30.1",
+    "P.eu.example.com 30 CNAME P.example.com.
+     P.eu1.eu.example.com 30 CNAME P.eu.example.com.
+     P.example.com 30 A 10.20.30.1
+     P.us.example.com 30 A 10.20.30.1
+     P.us1.us.example.com 30 A 10.20.30.1",
     "Accepted:Accepted !Conflict:NoConflict !Degraded:Complete Ready:Published"
 )]
 fn a_cordon_takes_out(
@@ -104,7 +104,7 @@ fn there_is_no_grace_for_a_cordoned_cluster_and_nothing_to_wait_for() {
     federation.load(vec![service_record("test", "nginx", ServiceRecordFact::default())]);
     federation.load(vec![cordoned("c2", "eu/eu1", ConditionStatus::False)]);
     assert_eq!(federation.engine.next_deadline(), None);
-    assert!(federation.served().contains(&lines("P.example.com 180 A 10.20.30.1")[0]));
+    assert!(federation.served().contains(&lines("P.example.com 30 A 10.20.30.1")[0]));
     // The grace period keeps running during the cordon.
     federation.now = Some(Timestamp(1_030_000));
     federation.load(vec![cluster_at("c2", "eu/eu1", ConditionStatus::False)]);

@@ -20,8 +20,8 @@ fn in_external_dns(observation: Observation) -> Observation {
 #[case::address(&["a.example.com A 60 1.2.3.4"], &["a.example.com 60 A 1.2.3.4"], 0)]
 #[case::address_with_a_dot(&["a.example.com A 60 1.2.3.4."], &[], 1)]
 #[case::name_with_a_dot(&["A.Example.com. A 60 1.2.3.4"], &["a.example.com 60 A 1.2.3.4"], 0)]
-#[case::unset_ttl(&["a.example.com A 0 1.2.3.4"], &["a.example.com 180 A 1.2.3.4"], 0)]
-#[case::negative_ttl_is_unset(&["a.example.com A -5 1.2.3.4"], &["a.example.com 180 A 1.2.3.4"], 0)]
+#[case::unset_ttl(&["a.example.com A 0 1.2.3.4"], &["a.example.com 60 A 1.2.3.4"], 0)]
+#[case::negative_ttl_is_unset(&["a.example.com A -5 1.2.3.4"], &["a.example.com 60 A 1.2.3.4"], 0)]
 #[case::ttl_too_large(&["a.example.com A 2147483648 1.2.3.4"], &[], 1)]
 #[case::several_targets(&["a.example.com A 60 1.2.3.5 / 1.2.3.4 / 1.2.3.4"], &["a.example.com 60 A 1.2.3.4 1.2.3.5"], 0)]
 #[case::other_family(&["a.example.com AAAA 60 1.2.3.4"], &[], 1)]
@@ -112,8 +112,8 @@ fn across_api_groups_the_older_object_wins_and_the_other_gets_a_finding() {
     &["shop.example.com 60 A 1.2.3.4", "shop.example.com 61 AAAA 2001:db8::1"], &["A"]
 )]
 #[case::an_unset_ttl_is_the_default(
-    &["shop.example.com A 0 1.2.3.4"], &["shop.example.com A 180 1.2.3.5"],
-    &["shop.example.com 180 A 1.2.3.4 1.2.3.5"], &[]
+    &["shop.example.com A 0 1.2.3.4"], &["shop.example.com A 60 1.2.3.5"],
+    &["shop.example.com 60 A 1.2.3.4 1.2.3.5"], &[]
 )]
 #[case::cname_first(
     &["shop.example.com CNAME 60 a.example.net"], &["shop.example.com A 60 1.2.3.4", "shop.example.com TXT 60 t"],

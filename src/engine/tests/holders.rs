@@ -76,7 +76,9 @@ fn withdraw(kind: Kind, team: u8) -> Vec<Observation> {
 fn unstarted(views: &[&str]) -> Federation {
     let views: Vec<_> = views.iter().map(|&name| View { name: name.into(), clients: None, addresses: None }).collect();
     let discovery = generators::options(&[SourceKind::Labels, SourceKind::Annotations]);
-    Federation { engine: Engine::new(Setup { discovery, views, ..Setup::default() }), now: None }
+    // The default equals the TTL after a handover, and would hide it.
+    let setup = Setup { discovery, views, discovery_ttl: Some(60), ..Setup::default() };
+    Federation { engine: Engine::new(setup), now: None }
 }
 
 fn with_base(objects: Vec<Observation>) -> Vec<Observation> {

@@ -95,7 +95,7 @@ fn objects_that_come_back_end_the_hold() {
     let (mut federation, ingresses) = federation(10);
     federation.load(all_gone(&ingresses));
     federation.load(vec![ingresses[3].clone()]);
-    assert_eq!(federation.served(), ["web3.example.com 180 A 10.0.0.3"]);
+    assert_eq!(federation.served(), ["web3.example.com 30 A 10.0.0.3"]);
     assert!(!federation.findings().contains(&"held".to_owned()));
 }
 
@@ -117,7 +117,7 @@ fn the_others_wait_while_objects_come_back_one_by_one() {
     federation.load(vec![ingresses[7].clone()]);
     federation.now = at(378);
     federation.load(Vec::new());
-    assert_eq!(federation.served(), ["web7.example.com 180 A 10.0.0.7"]);
+    assert_eq!(federation.served(), ["web7.example.com 30 A 10.0.0.7"]);
     assert_eq!((federation.findings().contains(&"held".to_owned()), federation.engine.next_deadline()), (false, None));
 }
 
@@ -389,10 +389,10 @@ fn member_objects_stay_while_the_deletion_of_all_clusters_is_held() {
     federation.engine.remember(serde_json::from_str(&memory).expect("what was written"));
     // A returned cluster keeps its objects until they are read again. The others are removed with their objects.
     federation.load(vec![cluster_at("c13", "us/us1", ConditionStatus::True)]);
-    assert_eq!(federation.served(), ["c13.example.com 180 A 10.0.0.3"]);
+    assert_eq!(federation.served(), ["c13.example.com 30 A 10.0.0.3"]);
     assert!(!federation.findings().contains(&"held".to_owned()));
     federation.load(vec![cluster_at("c14", "us/us1", ConditionStatus::True), member("c14")]);
-    assert_eq!(federation.served(), ["c13.example.com 180 A 10.0.0.3"], "c14 is a new cluster");
+    assert_eq!(federation.served(), ["c13.example.com 30 A 10.0.0.3"], "c14 is a new cluster");
 }
 
 /// As when the CRD of KubeFedClusters is deleted: one after another.

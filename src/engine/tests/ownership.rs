@@ -61,7 +61,7 @@ fn a_static_mx_at_the_apex_leaves_its_addresses_to_a_host() {
     federation.load(base_objects("c1 us/us1: 10.0.0.1"));
     let federation = federation.ingress_record(&["example.com"], 0);
     assert_eq!(federation.rrsets_at("example.com"), ["A 10.0.0.1", MX]);
-    assert_eq!(federation.endpoints(RecordKind::Ingress), ["example.com 180 A 10.0.0.1"]);
+    assert_eq!(federation.endpoints(RecordKind::Ingress), ["example.com 60 A 10.0.0.1"]);
     assert_eq!(federation.report(), "");
 }
 

@@ -111,11 +111,11 @@ fn s10_an_unready_cluster_keeps_its_entry(#[case] status: Option<ConditionStatus
     assert_eq!(
         federation.endpoints(RecordKind::Service),
         lines(
-            "P.eu.example.com 180 CNAME P.example.com
-             P.eu1.eu.example.com 180 CNAME P.eu.example.com
-             P.example.com 180 A 10.20.30.1
-             P.us.example.com 180 A 10.20.30.1
-             P.us1.us.example.com 180 A 10.20.30.1"
+            "P.eu.example.com 60 CNAME P.example.com
+             P.eu1.eu.example.com 60 CNAME P.eu.example.com
+             P.example.com 60 A 10.20.30.1
+             P.us.example.com 60 A 10.20.30.1
+             P.us1.us.example.com 60 A 10.20.30.1"
         )
     );
     let conditions = federation.conditions(RecordKind::Service);
@@ -130,9 +130,9 @@ fn s11_a_cluster_without_a_region_has_the_global_level_alone() {
     assert_eq!(
         federation.endpoints(RecordKind::Service),
         lines(
-            "P.example.com 180 A 10.20.30.1 10.20.30.2
-             P.us.example.com 180 A 10.20.30.1
-             P.us1.us.example.com 180 A 10.20.30.1"
+            "P.example.com 60 A 10.20.30.1 10.20.30.2
+             P.us.example.com 60 A 10.20.30.1
+             P.us1.us.example.com 60 A 10.20.30.1"
         )
     );
     assert_eq!(
@@ -149,10 +149,10 @@ fn s12_a_cluster_without_availability_zones_has_global_and_region() {
     assert_eq!(
         federation.endpoints(RecordKind::Service),
         lines(
-            "P.eu.example.com 180 A 10.20.30.2
-             P.example.com 180 A 10.20.30.1 10.20.30.2
-             P.us.example.com 180 A 10.20.30.1
-             P.us1.us.example.com 180 A 10.20.30.1"
+            "P.eu.example.com 60 A 10.20.30.2
+             P.example.com 60 A 10.20.30.1 10.20.30.2
+             P.us.example.com 60 A 10.20.30.1
+             P.us1.us.example.com 60 A 10.20.30.1"
         )
     );
     assert!(federation.conditions(RecordKind::Service).contains("Degraded:LocalityMissing"));
@@ -264,11 +264,11 @@ fn the_status_of_an_ingress_record_stands_in_where_no_member_is_seen() {
         ingress_record("nginx", &["www.example.com"]),
         host_object(ResourceKind::IngressStatus, "test", "nginx", reported("10.20.30.1")),
     ]);
-    assert!(federation.served().contains(&"www.example.com 180 A 10.20.30.1".to_owned()), "{:?}", federation.served());
+    assert!(federation.served().contains(&"www.example.com 30 A 10.20.30.1".to_owned()), "{:?}", federation.served());
     assert!(federation.findings().is_empty(), "{:?}", federation.findings());
     // The record follows a change and a deletion of the status.
     federation.load(vec![host_object(ResourceKind::IngressStatus, "test", "nginx", reported("10.20.30.2"))]);
-    assert!(federation.served().contains(&"www.example.com 180 A 10.20.30.2".to_owned()));
+    assert!(federation.served().contains(&"www.example.com 30 A 10.20.30.2".to_owned()));
     federation.load(vec![gone(host_object(ResourceKind::IngressStatus, "test", "nginx", reported("10.20.30.2")).key)]);
     assert!(!federation.served().iter().any(|line| line.starts_with("www.")));
 }
@@ -284,12 +284,12 @@ fn grace_keeps_targets_for_a_while_and_says_when_to_ask_again() {
     assert!(federation.load(Vec::new()).changes.is_empty());
     assert_eq!(federation.engine.next_deadline(), Some(Timestamp(1_060_000)));
     assert!(federation.message(RecordKind::Service, "Degraded").contains("kept during the grace period"));
-    assert!(federation.served().contains(&lines("P.example.com 180 A 10.20.30.1 10.20.30.2")[0]));
+    assert!(federation.served().contains(&lines("P.example.com 30 A 10.20.30.1 10.20.30.2")[0]));
     federation.now = Some(Timestamp(1_060_000));
     let update = federation.load(Vec::new());
     assert_eq!(update.reason(), "c2 stayed unready for the grace period");
     assert_eq!(update.changes.len(), 3, "the global name, and region and availability zone that climb now");
-    assert!(federation.served().contains(&lines("P.eu.example.com 180 CNAME P.example.com.")[0]));
+    assert!(federation.served().contains(&lines("P.eu.example.com 30 CNAME P.example.com.")[0]));
     federation.now = federation.engine.next_deadline();
     assert!(federation.load(Vec::new()).changes.is_empty());
     assert_eq!(federation.engine.next_deadline(), None);
@@ -319,9 +319,9 @@ fn labels_of_nodes_decide_the_locality_at_once() {
     assert_eq!(
         federation.endpoints(RecordKind::Service),
         lines(
-            "P.eu.example.com 180 A 10.20.30.1
-             P.eu1.eu.example.com 180 A 10.20.30.1
-             P.example.com 180 A 10.20.30.1"
+            "P.eu.example.com 60 A 10.20.30.1
+             P.eu1.eu.example.com 60 A 10.20.30.1
+             P.example.com 60 A 10.20.30.1"
         )
     );
 }
@@ -378,8 +378,8 @@ fn an_unreachable_cluster_keeps_its_locality() {
     let offline = Condition { status: ConditionStatus::True, since: None, reason: None };
     let lost = cluster("c2", ClusterFact { offline: Some(offline), ..ClusterFact::default() });
     let climbs = lines(
-        "P.eu.example.com 180 CNAME P.example.com.
-         P.eu1.eu.example.com 180 CNAME P.eu.example.com.",
+        "P.eu.example.com 30 CNAME P.example.com.
+         P.eu1.eu.example.com 30 CNAME P.eu.example.com.",
     );
     let climb = |federation: &Federation| climbs.iter().all(|line| federation.served().contains(line));
     federation.load(vec![lost.clone()]);

@@ -410,3 +410,24 @@ fn a_server_that_never_saw_the_previous_load_balancer_deletes_no_name_of_a_servi
     federation.load(vec![resolves("new.lb.test", &[])]);
     assert_eq!(unsettled(&federation).len(), 3);
 }
+
+#[test]
+fn providers_get_a_longer_default_ttl_than_clients_and_a_written_one_as_it_is() {
+    let mut federation = Federation::of("c1 us/us1: 10.20.30.1; c2 eu/eu1: -");
+    let apex = "example.com".parse().unwrap();
+    for (written, served, published) in [(0, 30, 60), (30, 30, 30), (0, 30, 60), (300, 300, 300)] {
+        let spec = ServiceRecordFact { ttl: written, dns_prefix: "www".to_owned(), ..ServiceRecordFact::default() };
+        let update = federation.load(vec![builders::service_record("test", "nginx", spec)]);
+        let view = federation.engine.default_view();
+        let changed = view.names_changed_by(&update).remove(&apex).unwrap().names;
+        let names: Vec<_> = view.wanted_names(&apex).into_iter().filter(|name| name.record.is_some()).collect();
+        assert_eq!(names.len(), 6);
+        for name in names {
+            assert_eq!((name.ttl, name.rrsets[0].ttl), (published, published), "{}", name.owner);
+            assert!(changed.contains_key(&name.owner), "{} with {written}", name.owner);
+        }
+        let has_ttl = |lines: Vec<String>, ttl| lines.iter().all(|line| line.contains(&format!(" {ttl} ")));
+        assert!(has_ttl(federation.served(), served), "{:?}", federation.served());
+        assert!(has_ttl(federation.endpoints(mcdns_model::RecordKind::Service), published));
+    }
+}

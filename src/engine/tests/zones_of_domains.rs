@@ -241,7 +241,7 @@ fn a_cname_at_a_child_s_apex_is_left_out() {
 #[test]
 fn no_record_gets_the_name_of_the_zone_s_own_server() {
     let federation = Federation::of("c1 us/us1: 10.20.30.1").ingress_record(&["ns1.example.com", "www.example.com"], 0);
-    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.example.com 180 A 10.20.30.1"]);
+    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.example.com 60 A 10.20.30.1"]);
     assert_eq!(federation.findings(), ["name-left-out"]);
 }
 
@@ -281,7 +281,7 @@ fn two_domains_of_one_name_are_one_zone_of_the_older_one_s_server() {
 #[test]
 fn hosts_outside_all_zones_are_published_with_a_finding() {
     let federation = Federation::of("c1 us/us1: 10.20.30.1").ingress_record(&["www.elsewhere.test"], 0);
-    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.elsewhere.test 180 A 10.20.30.1"]);
+    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.elsewhere.test 60 A 10.20.30.1"]);
     assert_eq!(federation.findings(), ["outside-zones"]);
 }
 
@@ -347,7 +347,7 @@ fn static_records_come_before_records_and_these_before_foreign_ones() {
     assert_eq!(findings, ["foreign-rrset", "name-taken", "name-taken", "name-taken"]);
     let about: Vec<_> = federation.engine.inspect().diagnose().into_iter().filter_map(|one| one.object).collect();
     assert_eq!(about.iter().filter(|object| **object == "DNSEndpoint test/extra").count(), 3, "two names and a set");
-    assert_eq!(federation.endpoints(RecordKind::Ingress), ["api.example.com 180 A 10.20.30.1"]);
+    assert_eq!(federation.endpoints(RecordKind::Ingress), ["api.example.com 60 A 10.20.30.1"]);
     let served = federation.engine.default_view().snapshot().zone(&name("example.com")).expect("the zone is served");
     assert_eq!((served.soa().contact.to_string(), served.soa().refresh), ("admin.example.com".to_owned(), 1));
 }
@@ -362,7 +362,7 @@ fn names_below_static_delegations_are_reported_and_below_a_dname_left_out() {
     let mut federation = Federation::with(Options { zones, ..options() });
     federation.load(base_objects("c1 us/us1: 10.20.30.1"));
     let federation = federation.ingress_record(&["www.eu.example.com", "www.old.example.com"], 0);
-    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.eu.example.com 180 A 10.20.30.1"]);
+    assert_eq!(federation.endpoints(RecordKind::Ingress), ["www.eu.example.com 60 A 10.20.30.1"]);
     assert!(!zone(&federation, "example.com").iter().any(|line| line.starts_with("www.old.")));
     let mut findings = federation.findings();
     findings.sort();
@@ -448,7 +448,7 @@ fn quotes_of_foreign_targets_are_those_of_master_files(
         "odd",
         Resource::DnsEndpoint(vec![rrset.into()]),
     )]);
-    assert_eq!(federation.served(), [format!("x.example.com 180 {record_type} {expected}")]);
+    assert_eq!(federation.served(), [format!("x.example.com 60 {record_type} {expected}")]);
 }
 
 #[test]

@@ -82,13 +82,16 @@ impl Evaluator<'_> {
             });
         }
         let has_no_address = candidates.pools.iter().all(|pool| pool.targets.is_empty());
+        let has_stopped = candidates.pools.iter().any(Pool::fails_default_check);
         AudienceResult {
             leaving_percent: match audience {
                 Audience::Rule(rule, all) => leaving_percent(rule, &candidates.pools, &stages, all),
                 _ => 0,
             },
             client_policy: if let Audience::Cluster(policy, _) = audience { Some(Arc::clone(policy)) } else { None },
-            is_plain: !rules.is_steered && (candidates.best_cluster == BestCluster::Ready || has_no_address),
+            is_plain: !rules.is_steered
+                && !has_stopped
+                && (candidates.best_cluster == BestCluster::Ready || has_no_address),
             climbs: self.facts.options().empty_levels == EmptyLevels::Climb,
             deadline: candidates.next_expiry.into_iter().chain(next_failback).min(),
             policy: candidates.policy,

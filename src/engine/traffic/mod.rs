@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `policies.rs` | which policy governs a record |
 //! | `probes.rs` | which probes must run, and their results |
+//! | `targets.rs`, `default_check.rs` | the load balancers that the default check connects to, and what their states do to pools |
 //! | `drains/` | which drains apply, and their progress |
 //! | `evaluate.rs` | the steps from the exports of a record to the decision among its pools |
 //! | `pools.rs`, `implied.rs` | the pools of a record, with their tiers and weights |
@@ -26,6 +27,7 @@ mod answer_size;
 mod audience;
 mod client_rules;
 mod clusters;
+mod default_check;
 mod drains;
 mod evaluate;
 mod evaluation;
@@ -42,6 +44,7 @@ mod probes;
 mod record_sets;
 mod remaining;
 mod shares;
+mod targets;
 mod track;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -51,7 +54,7 @@ use mcdns_model::{
     NamespacedName, ObjectKey, RecordId, ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
     report::UnknownList,
-    traffic::{HealthView, Probe, failback::Pin},
+    traffic::{CheckTarget, HealthView, Probe, Watch, failback::Pin},
     view::View,
 };
 use serde::{Deserialize, Serialize};
@@ -72,6 +75,7 @@ pub(crate) use self::{
     record_sets::PoolOffer,
     remaining::remaining_addresses,
     shares::{Share, Shares, traffic_percents},
+    targets::{WantedTargets, describe as describe_target},
     track::{RecordTraffic, TrackedHealth},
 };
 pub use self::{
@@ -85,6 +89,7 @@ use self::{
     failback::Failbacks,
     policies::Policies,
     probes::Probes,
+    targets::Targets,
 };
 use crate::{facts::Facts, options::TrafficOptions, store::ViewedModel};
 
@@ -97,6 +102,8 @@ pub struct TrafficChanges {
     ///
     /// A *lane* is the queue of a namespace; the lanes take turns, so that a busy namespace delays only itself.
     pub probe_lanes: SortedMap<Probe, mcdns_model::turns::Lane>,
+    /// The targets of the default check that start or change, and those that end (`None`).
+    pub targets: SortedMap<CheckTarget, Option<Watch>>,
     /// Policies whose [`crate::Inspector::report_policy`] may differ.
     pub policies: BTreeSet<NamespacedName>,
     /// The workloads whose policy was created, edited or deleted, each with that policy.
@@ -138,6 +145,7 @@ pub struct Traffic {
     lacks_countries: bool,
     policies: Policies,
     probes: Probes,
+    targets: Targets,
     drains: Drains,
     failbacks: Failbacks,
     /// All records by their name alone, which is how a drain may list them.
@@ -222,6 +230,7 @@ impl Traffic {
         let mut copy = Self { options: self.options.clone(), is_simulated: true, views, ..Self::default() };
         copy.drains.shared.clone_from(&self.drains.shared);
         copy.policies.held.clone_from(&self.policies.held);
+        copy.targets = self.targets.copy_for_simulation();
         copy.recover(self.memory());
         copy.union.add_verdicts(&self.union);
         for ((_, layer), (_, original)) in copy.views.iter_mut().zip(&self.views) {

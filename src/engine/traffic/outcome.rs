@@ -242,6 +242,7 @@ impl AudienceResult {
 
 fn has_failing_address(health: &HealthView, pool: &Pool) -> bool {
     // Without a health check there are no verdicts.
-    !health.addresses.is_empty()
-        && pool.each_address().any(|address| health.verdict(address) == AddressVerdict::Failing)
+    let fails_health_check = !health.addresses.is_empty()
+        && pool.each_address().any(|address| health.verdict(address) == AddressVerdict::Failing);
+    fails_health_check || pool.fails_default_check()
 }

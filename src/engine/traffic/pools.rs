@@ -21,7 +21,7 @@ use mcdns_model::{
     },
 };
 
-use super::{AudienceResult, Evaluator, evaluate::Rules};
+use super::{AudienceResult, Evaluator, default_check::may_lower, evaluate::Rules};
 use crate::{
     adapters::Workload,
     facts::ClusterState,
@@ -94,6 +94,7 @@ impl<'a> Evaluator<'a> {
                 if let Some(set) = set {
                     pool = pool.in_set(set);
                 }
+                pool.phase = state.standing(may_lower(&rules.policy, &pool)).phase;
                 if let Some(exclusion) = pool.exclusion {
                     pool.missing = self.why_missing(workload, name, exclusion, export.as_ref().ok());
                 }
@@ -103,20 +104,23 @@ impl<'a> Evaluator<'a> {
             }
         }
         self.await_siblings(rules, &mut pools);
+        self.apply_default_check(rules, &mut pools);
         pools
     }
 
     /// Gives the pools of clusters that have just left or returned their previous phase, if the others may follow.
     fn await_siblings(&self, rules: &Rules<'_>, pools: &mut [ClusterPool]) {
         let states = &self.facts.clusters().states;
-        if !pools.iter().any(|one| states[&one.pool.name].change.is_some()) {
+        let standing = |pool: &Pool| states[&pool.name].standing(may_lower(&rules.policy, pool));
+        if !pools.iter().any(|one| standing(&one.pool).change.is_some()) {
             return;
         }
         // A pool with an exclusion gets no traffic in any phase.
         let pools: Vec<&mut Pool> =
             pools.iter_mut().map(|one| &mut one.pool).filter(|pool| pool.exclusion.is_none()).collect();
         let checked = pools.iter().zip(self.passing_pools(rules, &pools));
-        let siblings = checked.map(|(pool, passes)| states[&pool.name].sibling(!pool.backends.are_down(), passes));
+        let siblings =
+            checked.map(|(pool, passes)| states[&pool.name].sibling(standing(pool), !pool.backends.are_down(), passes));
         let phases = phases_together(&siblings.collect::<Vec<_>>());
         for (pool, phase) in pools.into_iter().zip(phases) {
             pool.phase = phase;
@@ -138,7 +142,10 @@ impl<'a> Evaluator<'a> {
         };
         // A wrongly empty list must not cause a failover that only a person can undo.
         let is_held = export.is_ok_and(|export| export.is_held) && rules.policy.failover.failback != Failback::Manual;
-        let pool = Pool { is_held, ..Pool::new(location, state.phase) };
+        // A load balancer without a ready endpoint may refuse connections, even if its name should stay.
+        let has_endpoint = |export: &&Export<_>| export.endpoints.is_none_or(|count| count.ready > 0);
+        let web_ports = export.ok().filter(has_endpoint).map_or_default(|export| export.web_ports);
+        let pool = Pool { is_held, web_ports, ..Pool::new(location, state.phase) };
         let followed = export.map_err(|exclusion| *exclusion).and_then(|one| self.follow_export(workload, rules, one));
         let (resolved, backends) = match followed {
             Ok(found) => found,

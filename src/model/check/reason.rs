@@ -414,7 +414,7 @@ reasons! {
         RuleWithoutPool = "rule-without-pool",
         /// A pool is down, or lacks a workload whose policy names it. Other pools answer.
         PoolDown = "pool-down" [event: Named("PoolDown")],
-        /// An address fails its health check.
+        /// An address fails its health check, or the default check.
         CheckFailing = "check-failing",
         /// An address cannot be probed.
         CheckImpossible = "check-impossible",

@@ -17,6 +17,7 @@ use super::Annotations;
 use crate::{
     LoadBalancerItem, Timestamp,
     collections::{CollectBTree as _, SortedMap},
+    traffic::WebPorts,
 };
 
 /// The labels with which controllers name the Gateway of a Service: that of GEP-1762, and that of Envoy Gateway.
@@ -57,6 +58,9 @@ pub struct ServiceFact {
     /// Whether it is known to have no `spec.selector`, so that Kubernetes writes no EndpointSlice for it.
     #[serde(skip)]
     pub lacks_selector: bool,
+    /// Whether it has `spec.loadBalancerSourceRanges`, which may keep mcdns out.
+    #[serde(skip)]
+    pub has_source_ranges: bool,
     /// The hosts in [`HOSTNAME_ANNOTATION`](super::HOSTNAME_ANNOTATION). Normalised, sorted and not yet validated.
     #[serde(skip)]
     pub hostnames: Box<[String]>,
@@ -236,6 +240,13 @@ impl ServiceFact {
     /// False if the Service is known to have none of these TCP ports.
     pub fn may_listen_on(&self, ports: &[u32]) -> bool {
         self.ports.as_ref().is_none_or(|own| own.iter().any(|port| ports.contains(port)))
+    }
+
+    /// Returns the ports on which the default check may connect to [`Self::external_addresses`].
+    pub fn web_ports(&self) -> WebPorts {
+        let is_checked =
+            self.kind == ServiceType::LoadBalancer && self.external_ips.is_empty() && !self.has_source_ranges;
+        self.ports.as_deref().filter(|_| is_checked).map_or_default(WebPorts::of_service)
     }
 
     /// Returns what clients outside the cluster connect to: the external IPs, else the load balancer, else the external

@@ -21,6 +21,10 @@
 //! The grace period of `Returning` starts when the member becomes Ready. If the check turns to failing within it, it starts
 //! again, because Kubernetes needs most of it to notice dead nodes.
 //!
+//! Without a result of that check, the default check stands in. If all load balancers have stopped, that counts as a check
+//! that has turned to failing, except that it only prolongs an outage of a Ready member, and begins none. Those that answer
+//! requests keep only their own pools, for an hour.
+//!
 //! A cordon overrides both tables. A Remedy of Karmada counts as an outage whose grace period is over, whatever the check
 //! says. So if it applies to all clusters, their names still keep their addresses.
 
@@ -30,11 +34,18 @@ mod tests;
 use std::time::Duration;
 
 use super::{CheckState, ClusterCheck, ClusterPhase, Conditions, Health, HealthOptions, RecentChange, UnreadyReason};
-use crate::{ClusterFact, Condition, ConditionStatus, Timestamp, traffic::after};
+use crate::{
+    ClusterFact, Condition, ConditionStatus, Timestamp,
+    traffic::{LoadBalancers, after},
+};
 
 /// How long a passing check keeps the last known addresses of a cluster that is not Ready. It is also the default
 /// `maxStale` of a policy.
 pub(crate) const DEFAULT_MAX_STALE: Duration = Duration::from_hours(24);
+
+/// How long an answer to the default check keeps the pools of a cluster that is not Ready. Nobody has chosen what it asks
+/// for, so it says less than a check that a person has declared.
+const MAX_PROOF: Duration = Duration::from_hours(1);
 
 /// Everything that a server knows about whether one member lives.
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +58,8 @@ pub struct Evidence<'a> {
     pub site_outage: Option<SiteOutage>,
     /// The member's check.
     pub check: Option<&'a ClusterCheck>,
+    /// What the default check says.
+    pub load_balancers: LoadBalancers,
     /// Whether a person has taken the member out.
     pub is_cordoned: bool,
     /// [`Judgement::first_unready`] of the previous judgement.
@@ -88,6 +101,8 @@ pub struct Judgement {
     pub wants_probe: bool,
     /// Whether its check is in doubt, or has failed so recently that routine probes may not have confirmed that yet.
     pub is_suspected: bool,
+    /// Set while its pools stay if their load balancer answers requests: when that ends.
+    pub proof_until: Option<Timestamp>,
     /// The last change of its phase, for one round of probes.
     pub change: Option<RecentChange>,
     /// When the judgement changes although the evidence does not.
@@ -102,6 +117,7 @@ impl<'a> Evidence<'a> {
             reported: None,
             site_outage: None,
             check: None,
+            load_balancers: LoadBalancers::Undecided,
             is_cordoned: false,
             first_unready: None,
             previous: None,
@@ -126,6 +142,7 @@ impl<'a> Evidence<'a> {
         let turned_at = self.check.and_then(|check| check.turned_at);
         let suspicion_end = pending(turned_at.map(|at| after(at, options.until_unready())), now);
         let change = self.recent_change(phase, options, now);
+        let proof_until = self.proof_until(phase, unready_since, now);
         Judgement {
             conditions,
             health,
@@ -135,8 +152,12 @@ impl<'a> Evidence<'a> {
             unready_since,
             wants_probe: self.has_check_turned(),
             is_suspected: suspicion_end.is_some() || self.check.is_some_and(|check| check.is_in_doubt),
+            proof_until,
             change,
-            next: [phase.end(), suspicion_end, change.map(|change| change.until)].into_iter().flatten().min(),
+            next: [phase.end(), suspicion_end, pending(proof_until, now), change.map(|change| change.until)]
+                .into_iter()
+                .flatten()
+                .min(),
         }
     }
 
@@ -203,7 +224,9 @@ impl<'a> Evidence<'a> {
         if since < turned_at && turned_at < grace_end {
             grace_end = turned_at.map(|at| at.plus_seconds(options.grace_seconds));
         }
+        let was_out = self.previous.is_some_and(|(phase, _)| phase.is_withdrawn());
         match (self.check_state(), pending(grace_end, now)) {
+            _ if self.has_stopped() && !was_out => ClusterPhase::Ready,
             (Some(CheckState::Failing), Some(until)) => ClusterPhase::Returning { until },
             _ => ClusterPhase::Ready,
         }
@@ -242,12 +265,31 @@ impl<'a> Evidence<'a> {
         RecentChange::after(running, (before, phase), now?, after(now?, options.round()))
     }
 
+    fn proof_until(&self, phase: ClusterPhase, since: Option<Timestamp>, now: Option<Timestamp>) -> Option<Timestamp> {
+        let is_undecided = matches!(phase, ClusterPhase::InGrace { .. } | ClusterPhase::GraceOver);
+        let has_proof = self.load_balancers == LoadBalancers::Answering && !self.entry.is_under_traffic_control;
+        let expiry = after(since.unwrap_or(Timestamp(0)), MAX_PROOF);
+        (is_undecided && has_proof && now.is_none_or(|now| now < expiry)).then_some(expiry)
+    }
+
     fn check_state(&self) -> Option<CheckState> {
-        if self.entry.is_under_traffic_control { None } else { Some(self.check?.state) }
+        if self.entry.is_under_traffic_control {
+            None
+        } else if self.has_stopped() {
+            Some(CheckState::Failing)
+        } else {
+            Some(self.check?.state)
+        }
+    }
+
+    /// Whether the default check stands in for the member's check, and fails.
+    fn has_stopped(&self) -> bool {
+        let has_result = |check: &ClusterCheck| matches!(check.state, CheckState::Passing | CheckState::Failing);
+        self.load_balancers == LoadBalancers::Stopped && !self.check.is_some_and(has_result)
     }
 
     fn has_check_turned(&self) -> bool {
-        self.check.is_some_and(|check| check.turned_at.is_some())
+        self.has_stopped() || self.check.is_some_and(|check| check.turned_at.is_some())
     }
 }
 

@@ -60,7 +60,7 @@ pub enum CheckOutlook {
 }
 
 impl Default for HealthOptions {
-    /// The period, the timeout and the thresholds are KubeFed's (`clusterHealthCheck` of its KubeFedConfig).
+    /// The period, the timeout and the thresholds are KubeFed's (`clusterHealthCheck` of its `KubeFedConfig`).
     fn default() -> Self {
         Self {
             mode: HealthMode::Auto,

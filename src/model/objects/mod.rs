@@ -87,6 +87,11 @@ pub struct ClusterFact {
 }
 
 impl ClusterFact {
+    /// Whether its annotation `mcdns.io/check` turns the default check off.
+    pub fn is_unchecked(&self) -> bool {
+        self.check.as_deref() == Some(crate::traffic::NO_CHECK)
+    }
+
     /// Returns the key of the object that lists the cluster with this name; `None` if that is a KubeFedCluster.
     pub fn entry_key(&self, name: &str) -> Option<ObjectKey> {
         match self.inventory? {

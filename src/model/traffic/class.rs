@@ -45,7 +45,7 @@ pub enum Backends {
     Empty,
 }
 
-/// What the policy's health check, or else the member's check, says about a pool in one address family.
+/// What the policy's health check or the default check, or else the member's check, says about a pool in one address family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Check {
     /// There is no check, or it cannot run.

@@ -319,11 +319,12 @@ pub(super) fn withhold_ipv6_of_standbys(families: &mut [FamilyDecision], pools: 
     ipv6.active_tiers = None;
 }
 
-/// Returns what the policy's check says about the addresses that a pool has in one family.
+/// Returns what the policy's check, or else the default check, says about the addresses that a pool has in one family.
 fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
     let view = match view {
         Some(view) if pool.is_probed() => view,
         _ if pool.is_expired => return Check::Expired,
+        _ if pool.has_stopped(family) => return Check::Failing,
         _ => return Check::None,
     };
     let verdicts = pool.each_address().map(|address| (family.contains(address), view.verdict(address)));
@@ -577,8 +578,9 @@ impl PoolDecision {
             _ if pool.is_held && !pool.phase.is_withdrawn() => Some(Removal::Ineligible(Exclusion::Held)),
             _ => Some(Removal::Ineligible(Exclusion::Withdrawn)),
         };
-        let may_serve = |address| {
-            view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
+        let may_serve = |address| match view {
+            Some(view) => matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown),
+            None => !pool.stopped.contains(&address),
         };
         let addresses = pool.each_address().filter(|one| family.contains(*one) && may_serve(*one)).collect_btree();
         Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), outage: None, class })

@@ -2,13 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
 
-use super::{Backends, PoolSet, PoolState, pool_label};
+use super::{Backends, Family, PoolSet, PoolState, WebPorts, pool_label};
 use crate::{
     ClusterName, LoadBalancerItem,
     collections::CollectBTree as _,
@@ -42,6 +42,10 @@ pub struct Pool {
     pub phase: ClusterPhase,
     /// What is behind its addresses.
     pub backends: Backends,
+    /// The ports on which the default check may connect to its addresses.
+    pub web_ports: WebPorts,
+    /// Its addresses that fail the default check.
+    pub stopped: BTreeSet<IpAddr>,
     /// The index of its failover tier.
     pub tier: usize,
     /// Its weight; 1 without `weights`. With `ReadyEndpoints`, each host name of an IngressDNSRecord has a weight of
@@ -145,6 +149,8 @@ impl Pool {
             is_held: false,
             phase,
             backends: Backends::Enough,
+            web_ports: WebPorts::default(),
+            stopped: BTreeSet::new(),
             tier: 0,
             weight: 1,
         }
@@ -219,6 +225,24 @@ impl Pool {
     pub fn is_present(&self) -> bool {
         use Exclusion::{NoAddress, NoReadyEndpoint, Withdrawn};
         !self.targets.is_empty() || matches!(self.exclusion, Some(NoReadyEndpoint { .. } | NoAddress | Withdrawn))
+    }
+
+    /// Returns what the default check may connect to.
+    pub fn web_sockets(&self) -> impl Iterator<Item = SocketAddr> {
+        self.each_address().flat_map(|address| self.web_ports.at(address))
+    }
+
+    /// Whether it has addresses of a family, and all of them fail the default check.
+    pub(super) fn has_stopped(&self, family: Family) -> bool {
+        self.stopped.iter().any(|address| family.contains(*address))
+            && self.each_address().all(|address| !family.contains(address) || self.stopped.contains(&address))
+    }
+
+    /// Whether a whole family or target fails the default check. Single addresses of a host name come and go.
+    pub fn fails_default_check(&self) -> bool {
+        let has_stopped = |target: &ClusterTarget| target.addresses.is_subset(&self.stopped);
+        !self.stopped.is_empty()
+            && (self.targets.iter().any(has_stopped) || Family::ALL.into_iter().any(|family| self.has_stopped(family)))
     }
 
     /// Returns the addresses of all its targets.

@@ -34,7 +34,7 @@ impl State {
     ) -> (Engine, Sites) {
         // The merge may replace local objects with newer copies from other sites. That is not a deletion by a user.
         let deletion_guard = DeletionGuard { min_objects: 0, ..DeletionGuard::default() };
-        let mut this = Self::new(&mut Setup { engine, site, deletion_guard, ..Setup::default() }, Arc::default(), now);
+        let mut this = Self::new(&mut Setup { engine, deletion_guard, site, ..Setup::default() }, Arc::default(), now);
         this.is_offline = true;
         this.reports = Reports::for_command();
 

@@ -33,7 +33,7 @@ use mcdns_model::{
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     shared::Shared,
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
-    traffic::{Policy, RecordHealth, failback::FailbackReport},
+    traffic::{Policy, RecordHealth, WebPorts, failback::FailbackReport},
     view::ViewNames,
     zone_serial::HexDigest,
 };
@@ -44,7 +44,7 @@ use crate::report::{Objects, Unusable, gzip};
 const FORMAT: i64 = 1;
 /// The format of a shard in the compact form, in which the host names of a large object share their lists of addresses.
 /// It is the highest that this release reads.
-pub const COMPACT_FORMAT: i64 = 2;
+pub(crate) const COMPACT_FORMAT: i64 = 2;
 /// The size limit of the JSON in one object, in bytes.
 pub(crate) const MAX_JSON: usize = 16 << 20;
 /// The size limit of `spec.data`, in bytes. etcd stores at most 1.5 MiB in an object.
@@ -172,6 +172,8 @@ struct WireBackend {
     /// Whether it depends on a held object.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     held: bool,
+    #[serde(default, rename = "webPorts", skip_serializing_if = "WebPorts::is_empty")]
+    web_ports: WebPorts,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -228,6 +230,8 @@ struct WireExport {
     /// Whether it depends on a held object.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     held: bool,
+    #[serde(default, rename = "webPorts", skip_serializing_if = "WebPorts::is_empty")]
+    web_ports: WebPorts,
     ttl: i64,
     field: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -535,17 +539,20 @@ impl WireBackend {
             endpoints: backend.endpoints.map(|count| (count.ready, count.total)),
             rules: backend.rules.clone(),
             held: backend.is_held,
+            web_ports: backend.web_ports,
         })
     }
 
     fn decode(self) -> Option<(ObjectKey, Entry)> {
-        let Self { member, kind, namespace, name, addresses, endpoints, rules, held } = self;
+        let Self { member, kind, namespace, name, addresses, endpoints, rules, held, web_ports } = self;
         let kind = [ResourceKind::Service, ResourceKind::Ingress].into_iter().find(|one| one.as_str() == kind)?;
         let endpoints = endpoints.map(|(ready, total)| EndpointCount { ready, total });
         let key = ObjectKey { scope: Scope::Member(member), kind, namespace, name };
         Some((
             key,
-            Entry::Backend(Backend { addresses: addresses.map(compact), endpoints, rules, is_held: held }.into()),
+            Entry::Backend(
+                Backend { addresses: addresses.map(compact), endpoints, rules, is_held: held, web_ports }.into(),
+            ),
         ))
     }
 }
@@ -683,6 +690,7 @@ impl WireExport {
             allows_unready: export.allows_unready,
             not_placed: !export.is_placed,
             held: export.is_held,
+            web_ports: export.web_ports,
             ttl: export.ttl,
             field: export.field.to_owned(),
             weight: export.weight,
@@ -723,6 +731,7 @@ impl WireExport {
             allows_unready: self.allows_unready,
             is_placed: !self.not_placed,
             is_held: self.held,
+            web_ports: self.web_ports,
             ttl: self.ttl,
             field: fields.find(|field| *field == self.field).unwrap_or(FIELDS[0]),
             weight: self.weight,

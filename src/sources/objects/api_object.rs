@@ -118,6 +118,7 @@ pub(crate) fn parse_object(
                 return Arc::new(Object::new(resource));
             }
             Arc::new(Object {
+                web_ports: super::builtin::web_ports(key.kind, &resource, Node(text)),
                 resource,
                 created,
                 object_generation,

@@ -2,10 +2,11 @@
 
 use std::net::IpAddr;
 
-use mcdns_model::{Endpoint, EndpointsFact, Resource};
+use mcdns_model::{Endpoint, EndpointsFact, Resource, ResourceKind, traffic::WebPorts};
+use serde::{Deserialize, de::IgnoredAny};
 
 use super::{
-    field::FieldError,
+    field::{FieldError, Node},
     parser::{Input, Parsed, load_balancer},
     wire,
 };
@@ -18,6 +19,30 @@ const SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub(super) fn load_balanced(input: &mut Input<'_>) -> Parsed {
     let object: wire::LoadBalanced<'_> = input.body.read_fast("")?;
     Ok(Some(Resource::LoadBalancer(load_balancer(object.status))))
+}
+
+/// Returns the ports on which the default check may connect to the load balancer that [`load_balanced`] has found.
+pub(super) fn web_ports(kind: ResourceKind, resource: &Resource, body: Node<'_>) -> WebPorts {
+    #[derive(Deserialize)]
+    struct Service {
+        spec: Spec,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Spec {
+        ports: Vec<wire::ServicePort>,
+        load_balancer_source_ranges: Option<Vec<IgnoredAny>>,
+    }
+    match (kind, resource) {
+        (ResourceKind::Ingress, _) => WebPorts::OF_PROXY,
+        (ResourceKind::Service, Resource::LoadBalancer(items)) if !items.is_empty() => {
+            let Ok(Service { spec }) = body.read_fast("") else { return WebPorts::default() };
+            let is_open = spec.load_balancer_source_ranges.is_none_or(|ranges| ranges.is_empty());
+            let ports = wire::ServicePort::of_tcp(spec.ports).filter(|_| is_open);
+            ports.as_deref().map_or_default(WebPorts::of_service)
+        }
+        _ => WebPorts::default(),
+    }
 }
 
 /// Parses the topology labels of a Node.

@@ -290,6 +290,7 @@ impl Reader<'_> {
                         origin: Some(Origin { file: self.context.file.clone(), line }),
                         ttl: super::ttl::annotated(key.kind, &meta, &mut warnings),
                         allows_unready: meta.allows_unready(key.kind),
+                        web_ports: mcdns_model::traffic::WebPorts::default(),
                         views: super::views::annotated(key.kind, &meta, &mut warnings),
                         sharing: None,
                     };

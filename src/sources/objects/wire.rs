@@ -424,6 +424,24 @@ pub(super) struct LoadBalanced<'a> {
     pub(super) status: Option<LoadBalancedStatus<'a>>,
 }
 
+/// An item of a Service's `spec.ports`.
+#[derive(Debug, Deserialize)]
+pub(super) struct ServicePort {
+    port: Option<serde_json::Value>,
+    protocol: Option<String>,
+}
+
+impl ServicePort {
+    /// Returns the TCP ports. A port that is not a number leaves all ports unknown.
+    pub(super) fn of_tcp(all: Vec<Self>) -> Option<Box<[u32]>> {
+        if all.is_empty() {
+            return None;
+        }
+        let tcp = all.into_iter().filter(|one| !matches!(one.protocol.as_deref(), Some("UDP" | "SCTP")));
+        tcp.map(|one| u32::try_from(one.port?.as_u64()?).ok()).collect()
+    }
+}
+
 /// `status` with a load balancer.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -26,11 +26,11 @@ fn a_cluster_without_placement_has_no_targets_and_its_region_climbs() {
     world.until_endpoints(
         "test/service-nginx",
         &[
-            "nginx.test.galactic.svc.example.com 180 A 192.0.2.1",
-            "nginx.test.galactic.svc.r1.example.com 180 A 192.0.2.1",
-            "nginx.test.galactic.svc.r2.example.com 180 CNAME nginx.test.galactic.svc.example.com",
-            "nginx.test.galactic.svc.z1.r1.example.com 180 A 192.0.2.1",
-            "nginx.test.galactic.svc.z2.r2.example.com 180 CNAME nginx.test.galactic.svc.r2.example.com",
+            "nginx.test.galactic.svc.example.com 60 A 192.0.2.1",
+            "nginx.test.galactic.svc.r1.example.com 60 A 192.0.2.1",
+            "nginx.test.galactic.svc.r2.example.com 60 CNAME nginx.test.galactic.svc.example.com",
+            "nginx.test.galactic.svc.z1.r1.example.com 60 A 192.0.2.1",
+            "nginx.test.galactic.svc.z2.r2.example.com 60 CNAME nginx.test.galactic.svc.r2.example.com",
         ],
     );
     placement(&["c1", "c2"]);
@@ -59,9 +59,9 @@ fn reloaded_settings_change_answers_and_endpoints_alike() {
     world.until_endpoints(
         "test/service-nginx",
         &[
-            "nginx.test.galactic.svc.example.com 180 A 192.0.2.1",
-            "nginx.test.galactic.svc.r1.example.com 180 A 192.0.2.1",
-            "nginx.test.galactic.svc.z1.r1.example.com 180 A 192.0.2.1",
+            "nginx.test.galactic.svc.example.com 60 A 192.0.2.1",
+            "nginx.test.galactic.svc.r1.example.com 60 A 192.0.2.1",
+            "nginx.test.galactic.svc.z1.r1.example.com 60 A 192.0.2.1",
         ],
     );
 }

@@ -34,9 +34,9 @@ pub(crate) fn galactic() -> World {
 
 /// What the DNSEndpoint has as long as both clusters are well.
 pub(crate) const ENDPOINTS: [&str; 5] = [
-    "nginx.test.galactic.svc.example.com 180 A 192.0.2.1 192.0.2.2",
-    "nginx.test.galactic.svc.r1.example.com 180 A 192.0.2.1",
-    "nginx.test.galactic.svc.r2.example.com 180 A 192.0.2.2",
-    "nginx.test.galactic.svc.z1.r1.example.com 180 A 192.0.2.1",
-    "nginx.test.galactic.svc.z2.r2.example.com 180 A 192.0.2.2",
+    "nginx.test.galactic.svc.example.com 60 A 192.0.2.1 192.0.2.2",
+    "nginx.test.galactic.svc.r1.example.com 60 A 192.0.2.1",
+    "nginx.test.galactic.svc.r2.example.com 60 A 192.0.2.2",
+    "nginx.test.galactic.svc.z1.r1.example.com 60 A 192.0.2.1",
+    "nginx.test.galactic.svc.z2.r2.example.com 60 A 192.0.2.2",
 ];

@@ -67,7 +67,7 @@ fn with_servers_stopped(world: &mut World, change: impl FnOnce(&mut World)) {
 
 #[track_caller]
 fn until_written(world: &World, address: &str) {
-    let expected = format!("{GLOBAL} 180 A {address}");
+    let expected = format!("{GLOBAL} 60 A {address}");
     wait_for("the DNSEndpoint is written", || {
         let endpoints = world.endpoints("test/service-nginx");
         endpoints.contains(&expected).then_some(()).ok_or_else(|| endpoints.join("\n"))

@@ -163,11 +163,11 @@ fn names_and_addresses_reach_route_53_through_the_dns_endpoints_that_external_dn
     // A cluster without a ready endpoint: its names become aliases, in one batch each, and addresses again.
     stage.world.api(1).slice("test/nginx", &["192.0.2.80"], false);
     stage.expect(&[
-        "nginx.test.galactic.svc.example.com 180 A 192.0.2.2",
-        "nginx.test.galactic.svc.r1.example.com 180 CNAME nginx.test.galactic.svc.example.com",
-        "nginx.test.galactic.svc.r2.example.com 180 A 192.0.2.2",
-        "nginx.test.galactic.svc.z1.r1.example.com 180 CNAME nginx.test.galactic.svc.r1.example.com",
-        "nginx.test.galactic.svc.z2.r2.example.com 180 A 192.0.2.2",
+        "nginx.test.galactic.svc.example.com 60 A 192.0.2.2",
+        "nginx.test.galactic.svc.r1.example.com 60 CNAME nginx.test.galactic.svc.example.com",
+        "nginx.test.galactic.svc.r2.example.com 60 A 192.0.2.2",
+        "nginx.test.galactic.svc.z1.r1.example.com 60 CNAME nginx.test.galactic.svc.r1.example.com",
+        "nginx.test.galactic.svc.z2.r2.example.com 60 A 192.0.2.2",
     ]);
     stage.world.api(1).slice("test/nginx", &["192.0.2.80"], true);
     stage.expect(&ENDPOINTS);

@@ -10,6 +10,7 @@ mod changes;
 mod cluster_set;
 mod common;
 mod database;
+mod default_check;
 mod delegation;
 mod deleted_crds;
 mod discovery;

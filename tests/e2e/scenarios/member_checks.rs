@@ -20,7 +20,7 @@ const SHOP: &str = "shop.example.com";
 fn a_check_decides_only_while_its_member_is_not_ready() {
     let mut world = galactic();
     let [mut backend, _] = backends();
-    world.host().create(kinds::INGRESS_RECORD, &ingress_record("test/shop", &[SHOP], 180));
+    world.host().create(kinds::INGRESS_RECORD, &ingress_record("test/shop", &[SHOP], 0));
     world.api(1).ingress("test/shop", SHOP, &[ONE]);
     world.api(2).ingress("test/shop", SHOP, &[TWO]);
     set_check(&world, &format!("http://{}/healthz", backend.address));
@@ -74,7 +74,7 @@ fn until_served(world: &World, servers: &[Mcdns], addresses: &[&str]) {
         for server in servers {
             server.until_data(name, addresses);
         }
-        let expected = format!("{name} 180 A {}", addresses.join(" "));
+        let expected = format!("{name} 60 A {}", addresses.join(" "));
         until_equal(object, &Some(expected), || world.endpoints(object).into_iter().next());
     }
 }

@@ -424,7 +424,7 @@ fn conditions_follow_good_and_bad_policies_and_no_answer_is_lost() {
     mcdns.until_data(GLOBAL, &[ONE]);
     // The last valid version still decides, and its result still reaches the outputs.
     world.api(1).slice(POLICY, &["192.0.2.80"], false);
-    until_equal("the published address", &Some(format!("{GLOBAL} 180 A {TWO}")), || {
+    until_equal("the published address", &Some(format!("{GLOBAL} 60 A {TWO}")), || {
         world.endpoints("test/service-nginx").into_iter().next()
     });
     until_equal("the active pools", &json!(["c2"]), || {

@@ -13,22 +13,22 @@ items:
   spec:
     endpoints:
     - dnsName: dashboards.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "203.0.113.21"
     - dnsName: dashboards.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: AAAA
       targets:
       - 2001:db8:b::21
     - dnsName: plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "203.0.113.21"
     - dnsName: plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: AAAA
       targets:
       - 2001:db8:b::21
@@ -45,52 +45,52 @@ items:
   spec:
     endpoints:
     - dnsName: archive.factory.plant.svc.berlin.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - archive.factory.plant.svc.plant.example.net
     - dnsName: archive.factory.plant.svc.hall-1.berlin.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - archive.factory.plant.svc.berlin.plant.example.net
     - dnsName: archive.factory.plant.svc.hall-1.hamburg.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "203.0.113.151"
     - dnsName: archive.factory.plant.svc.hall-1.hamburg.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: AAAA
       targets:
       - 2001:db8:a::51
     - dnsName: archive.factory.plant.svc.hall-2.berlin.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - archive.factory.plant.svc.berlin.plant.example.net
     - dnsName: archive.factory.plant.svc.hamburg.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "203.0.113.151"
     - dnsName: archive.factory.plant.svc.hamburg.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: AAAA
       targets:
       - 2001:db8:a::51
     - dnsName: archive.factory.plant.svc.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "203.0.113.151"
     - dnsName: archive.factory.plant.svc.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: AAAA
       targets:
       - 2001:db8:a::51
     - dnsName: archive.plant.example.net
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - archive.factory.plant.svc.plant.example.net

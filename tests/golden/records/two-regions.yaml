@@ -37,42 +37,42 @@ items:
   spec:
     endpoints:
     - dnsName: checkout.shop.galactic.svc.ap-northeast-1.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - checkout.shop.galactic.svc.example.com
     - dnsName: checkout.shop.galactic.svc.ap-northeast-1a.ap-northeast-1.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - checkout.shop.galactic.svc.ap-northeast-1.example.com
     - dnsName: checkout.shop.galactic.svc.ap-northeast-1c.ap-northeast-1.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - checkout.shop.galactic.svc.ap-northeast-1.example.com
     - dnsName: checkout.shop.galactic.svc.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "192.0.2.41"
     - dnsName: checkout.shop.galactic.svc.us-east-2.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "192.0.2.41"
     - dnsName: checkout.shop.galactic.svc.us-east-2a.us-east-2.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "192.0.2.41"
     - dnsName: checkout.shop.galactic.svc.us-east-2b.us-east-2.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: A
       targets:
       - "192.0.2.41"
     - dnsName: checkout.shop.galactic.svc.us-east-2c.us-east-2.example.com
-      recordTTL: 180
+      recordTTL: 60
       recordType: CNAME
       targets:
       - checkout.shop.galactic.svc.us-east-2.example.com

@@ -39,7 +39,9 @@ const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 pub(super) fn run(arguments: &Try, flags: &Flags, output: Output) -> Result<Outcome> {
     let contexts = contexts(arguments)?;
     let files = Files::create(arguments.zone.as_ref(), &arguments.policy)?;
-    let settings = Settings::resolve(Some(&files.settings()), [], flags)?;
+    let mut settings = Settings::resolve(Some(&files.settings()), [], flags)?;
+    // A trial connects to nothing that it was not asked to.
+    settings.probes.default_check.value = false;
     let runtime = tokio::runtime::Runtime::new()?;
     let outcome = runtime.block_on(async {
         let mut source = ContextSource::launch(contexts.clone(), &settings);

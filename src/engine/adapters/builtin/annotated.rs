@@ -94,7 +94,11 @@ pub(super) fn service(view: &mut View<'_>, cluster: &ClusterName, service: &Serv
                 report_no_address(view, kind, help);
                 export(view, &(&internal & &public), targets(&details.cluster_ips));
             } else {
-                export(view, &public, addresses);
+                let external =
+                    Export { addresses: addresses.into(), web_ports: service.web_ports(), ..template.clone() };
+                for host in &public {
+                    view.export_host(&workload, host, external.clone());
+                }
             }
         }
     }

@@ -208,7 +208,7 @@ fn equal_objects_merge_across_clusters_and_others_conflict() {
 fn a_bad_annotation_is_reported_and_removes_no_name(#[case] annotation: &str, #[case] expected: &str) {
     let mut files = Files::new(&[SourceKind::Annotations]);
     files.put(WEB, &ingress(&format!("new/hostname: {HOST}, {annotation}")));
-    assert_eq!((files.addresses(HOST).join(" "), ttl(&files, HOST)), ("192.0.2.1".to_owned(), Some(60)));
+    assert_eq!((files.addresses(HOST).join(" "), ttl(&files, HOST)), ("192.0.2.1".to_owned(), Some(30)));
     assert!(files.addresses("x.example.com").is_empty());
     assert!(files.findings().contains(expected), "{}", files.findings());
 }

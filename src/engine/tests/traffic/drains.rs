@@ -14,10 +14,19 @@ use mcdns_model::{
     traffic::{Confirmation, Drain, DrainPhase, DrainStatus, Policy},
 };
 
-use super::{THREE, federation, in_file, in_host, level, nginx, tiers, weights, with_policy};
+use super::{THREE, in_file, in_host, level, tiers, weights, with_policy};
 use crate::federation::Federation;
 
-/// A policy with a check, whose drains take as long as those of a record without one.
+/// The record, with a TTL that is long enough to tell the phases of a drain apart.
+fn nginx() -> Observation {
+    builders::service_record("test", "nginx", mcdns_model::ServiceRecordFact { ttl: 180, ..Default::default() })
+}
+
+fn federation(clusters: &str, more: Vec<Observation>) -> Federation {
+    super::federation(clusters, [vec![nginx()], more].concat())
+}
+
+/// A policy with a check, whose drains take as long as those of that record.
 fn checked() -> Policy {
     Policy { ttl: Some(180), ..super::checked() }
 }
@@ -232,7 +241,7 @@ fn answers_follow_the_written_schedule_and_content_follows_the_leader() {
 fn without_a_clock_a_drain_from_a_file_is_complete() {
     let mut federation = Federation::of(THREE).service_record(ServiceRecordFact::default());
     federation.load(vec![in_file(host_drain(drain("c")))]);
-    assert_eq!((federation.content(""), federation.ttl()), ("A 1 2".into(), "180".into()));
+    assert_eq!((federation.content(""), federation.ttl()), ("A 1 2".into(), "30".into()));
 }
 
 #[test]

@@ -33,16 +33,6 @@ fn a_failing_address_leaves_all_levels_and_returns() {
 }
 
 #[test]
-fn a_check_lowers_the_default_ttl_of_a_record_object() {
-    let mut federation = with_policy(THREE, policy());
-    assert_eq!(federation.ttl(), "180");
-    federation.load(vec![file_policy(checked())]);
-    assert_eq!(federation.ttl(), "60");
-    federation.load(vec![file_policy(policy())]);
-    assert_eq!(federation.ttl(), "180");
-}
-
-#[test]
 fn a_check_keeps_a_written_ttl_and_warns_of_a_high_one() {
     let mut federation = with_policy(THREE, checked());
     federation.load(vec![service_record("test", "nginx", ServiceRecordFact { ttl: 180, ..Default::default() })]);

@@ -19,7 +19,7 @@ use crate::federation::Federation;
 const TWO: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2";
 
 impl Federation {
-    fn edit_cluster(&mut self, name: &str, edit: impl FnOnce(&mut ClusterFact)) {
+    pub(super) fn edit_cluster(&mut self, name: &str, edit: impl FnOnce(&mut ClusterFact)) {
         let (_, state) = self.engine.facts().cluster_states().find(|(other, _)| ***other == *name).expect("a member");
         let mut fact = state.fact().clone();
         edit(&mut fact);
@@ -44,7 +44,7 @@ impl Federation {
     }
 
     /// What `explain` says about a cluster at the global name.
-    fn reason_of(&self, cluster: &str) -> String {
+    pub(super) fn reason_of(&self, cluster: &str) -> String {
         let explanation = self.engine.inspect().explain(&level("").parse().expect("a name"));
         let mut clusters = explanation.record.expect("a record").clusters.into_iter();
         clusters.find(|one| one.cluster == cluster).expect("a cluster").reason
@@ -202,6 +202,7 @@ fn a_returning_member_that_fails_its_check_does_not_displace_an_unreadable_one()
     federation.wait_until(100);
     federation.regain_api_server("a");
     federation.fail(&["10.1.0.1"]);
+    federation.wait_until(113);
     assert_eq!(federation.content(""), "A 2");
 }
 

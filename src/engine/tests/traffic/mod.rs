@@ -3,6 +3,7 @@
 mod classes;
 mod client_rules;
 mod cut_off;
+mod default_check;
 mod drains;
 mod failback;
 mod families;

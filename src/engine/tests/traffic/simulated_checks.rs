@@ -1,8 +1,10 @@
 //! What a simulated failure says about the checks of members.
 
+use std::time::Duration;
+
 use builders::cluster;
 use mcdns_engine::{Scenario, Simulation, Simulator, Witnesses};
-use mcdns_model::{ClusterFact, member::Witness};
+use mcdns_model::{ClusterFact, member::Witness, units::TimeSpan};
 use rstest::rstest;
 
 use super::{THREE, checked, federation, file_policy, level};
@@ -41,7 +43,7 @@ fn a_simulation_names_the_check_of_a_member_and_its_time(
     let mut federation = with_check("http://10.1.0.1/");
     federation.fail(failing);
     let simulation = simulate(&federation, &["a"], &[("a".into(), witness)].into());
-    assert_eq!(timing(&simulation, ""), format!("3m{seconds}s (check of a)"), "the TTL is three minutes");
+    assert_eq!(timing(&simulation, ""), format!("{} (check of a)", TimeSpan(Duration::from_secs(seconds + 30))));
     let sentence = format!("a would leave the answers within {seconds}s, by its check http://10.1.0.1/");
     assert_eq!(simulation.member_checks.working[0].sentence(), sentence);
     assert_eq!(simulation.unchecked_warnings(), []);
@@ -50,8 +52,8 @@ fn a_simulation_names_the_check_of_a_member_and_its_time(
 #[test]
 fn a_member_without_a_check_delays_only_its_own_names() {
     let simulation = simulate(&with_check("http://10.1.0.1/"), &["a", "b"], &Witnesses::new());
-    assert_eq!(timing(&simulation, ""), "4m33s (no check)");
-    assert_eq!(timing(&simulation, "us1.us"), "3m10s (check of a)");
+    assert_eq!(timing(&simulation, ""), "2m3s (no check)");
+    assert_eq!(timing(&simulation, "us1.us"), "40s (check of a)");
     let warnings = simulation.unchecked_warnings();
     assert!(warnings[0].message.contains("for 3 names"), "{warnings:?}");
     assert!(warnings[0].help.contains("`mcdns join b --check URL`"), "{warnings:?}");
@@ -60,7 +62,7 @@ fn a_member_without_a_check_delays_only_its_own_names() {
 #[test]
 fn an_invalid_check_is_reported_without_its_url() {
     let simulation = simulate(&with_check("http://user:secret@10.1.0.1/"), &["a"], &Witnesses::new());
-    assert_eq!(timing(&simulation, ""), "4m33s (no check)");
+    assert_eq!(timing(&simulation, ""), "2m3s (no check)");
     let message = &simulation.unchecked_warnings()[1].message;
     assert_eq!(message, "the check of a does not count: the URL must not have a user name or a password");
     assert!(!format!("{simulation:?}").contains("secret"));

@@ -217,13 +217,9 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         external_ips: Option<Vec<Arc<str>>>,
         external_name: Option<Arc<str>>,
         external_traffic_policy: Option<String>,
+        load_balancer_source_ranges: Option<Vec<serde::de::IgnoredAny>>,
         selector: Option<BTreeMap<String, serde_json::Value>>,
-        ports: Option<Vec<Port>>,
-    }
-    #[derive(Deserialize)]
-    struct Port {
-        port: Option<serde_json::Value>,
-        protocol: Option<String>,
+        ports: Option<Vec<wire::ServicePort>>,
     }
     let Service { metadata, spec, status } = input.body.read_fast("")?;
     let spec = spec.unwrap_or_default();
@@ -249,11 +245,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
     let annotations = metadata.external_dns(input)?;
     let mut keys = input.meta.labels.iter().flat_map(|labels| &labels.0).map(|(key, _)| key.as_str());
     let needs_labels = keys.any(|key| Annotations::short_key(key).is_some() || GATEWAY_LABELS.contains(&key));
-    // A port that is not a number leaves all ports unknown.
-    let ports = spec.ports.filter(|all| !all.is_empty()).and_then(|all| {
-        let tcp = all.into_iter().filter(|one| !matches!(one.protocol.as_deref(), Some("UDP" | "SCTP")));
-        tcp.map(|one| u32::try_from(one.port?.as_u64()?).ok()).collect()
-    });
+    let ports = spec.ports.and_then(wire::ServicePort::of_tcp);
     let is_internal = matches!(kind, ServiceType::ClusterIp | ServiceType::NodePort);
     let has_selector = spec.selector.is_some_and(|selector| !selector.is_empty());
     let internal_ips = if is_internal { cluster_ips.as_slice().into() } else { Box::default() };
@@ -275,6 +267,7 @@ pub(super) fn service(input: &mut Input<'_>) -> Parsed {
         ports,
         cluster_ips: internal_ips,
         lacks_selector: !has_selector,
+        has_source_ranges: spec.load_balancer_source_ranges.is_some_and(|ranges| !ranges.is_empty()),
         hostnames,
     };
     Ok(Some(Resource::Service(fact.into())))

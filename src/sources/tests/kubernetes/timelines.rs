@@ -66,13 +66,13 @@ async fn follow(federation: &Federation, events: &[(u64, Event)], expected: &[(&
     let mut observer = federation.observe();
     observer.until("the first readiness", |observer| readiness(observer).is_some()).await;
     let start = Instant::now();
-    let mut changes = vec![(readiness(&observer).unwrap(), 0)];
+    let mut changes = vec![(readiness(&observer).expect("a readiness"), 0)];
     for second in 0..180 {
         for (_, event) in events.iter().filter(|(at, _)| *at == second) {
             apply(federation, &observer, event.clone(), second);
         }
         while timeout_at(start + Duration::from_secs(second + 1), observer.next()).await.is_ok() {
-            changes.push((readiness(&observer).unwrap(), second));
+            changes.push((readiness(&observer).expect("a readiness"), second));
         }
     }
     changes.dedup_by(|later, earlier| later.0 == earlier.0);
