@@ -26,8 +26,8 @@ fn the_new_default_ttl_changes_no_address_of_the_state() {
     let (fixture, host, _runtime) = site(RELEASE);
     host.fail("/", Fault::Status(401));
     let program = Program::spawn(mcdns(&["run", "--settings", "settings.yaml"]).current_dir(&fixture.directory));
-    assert_eq!(program.dig("sets.example.com A").answer, ["sets.example.com. 60 IN A 192.0.2.18"]);
-    let answers = fixture.read("answers.txt").replace(" 180 IN ", " 60 IN ");
+    assert_eq!(program.dig("sets.example.com A").answer, ["sets.example.com. 30 IN A 192.0.2.18"]);
+    let answers = fixture.read("answers.txt");
     let address_blocks = answers.split("\n\n").filter(|block| block.contains(" IN A ") && !block.contains(" IN SOA "));
     address_blocks.for_each(|block| assert_answers(&program, block));
 }
