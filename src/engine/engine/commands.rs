@@ -109,9 +109,10 @@ impl Engine {
 
     /// Passes what the default check says about these members on to their judgement. Returns whether that has changed.
     pub(super) fn review_load_balancers(&mut self, members: &BTreeSet<ClusterName>) -> bool {
+        let targets = self.traffic.targets();
         let mut has_changed = false;
         for member in members {
-            has_changed |= self.facts.set_load_balancers(member, self.traffic.targets().summary(member));
+            has_changed |= self.facts.set_load_balancers(member, targets.summary(member), targets.found(member));
         }
         has_changed
     }

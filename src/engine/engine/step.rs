@@ -142,9 +142,13 @@ impl Engine {
     /// Updates the states of all clusters. Returns those whose records must be recomputed, and whether the set of
     /// regions and availability zones has changed.
     pub(super) fn refresh_clusters(&mut self) -> (Vec<ClusterName>, bool) {
-        let changes = self.facts.refresh_clusters();
+        let (mut changed, levels_changed) = self.facts.refresh_clusters();
         self.checks.note_clusters(&self.facts);
-        changes
+        let mut reseeded = self.traffic.seed_targets(self.facts.reported_targets());
+        self.review_load_balancers(&reseeded);
+        reseeded.retain(|member| !changed.contains(member));
+        changed.extend(reseeded);
+        (changed, levels_changed)
     }
 
     /// Computes all zones and records.

@@ -14,7 +14,7 @@ use mcdns_model::{
     collections::SortedMap,
     member::{CheckState, ClusterCheck, ClusterPhase, Conditions, Evidence, Health, Judgement, RecentChange, Sibling},
     site::SiteName,
-    traffic::LoadBalancers,
+    traffic::{FoundTargets, LoadBalancers},
 };
 use mcdns_zone::Levels;
 
@@ -46,6 +46,8 @@ pub struct ClusterState {
     pub(crate) change: Option<RecentChange>,
     /// What the default check says.
     pub(crate) load_balancers: LoadBalancers,
+    /// The states of its targets, for the report.
+    pub(super) found_targets: FoundTargets,
     /// Its standing if the default check said nothing.
     declared: Standing,
     /// See [`Judgement::proof_until`].
@@ -246,6 +248,7 @@ impl Clusters {
                 is_suspected,
                 change,
                 load_balancers,
+                found_targets: before.map_or_default(|state| state.found_targets.clone()),
                 declared: Standing { phase: declared.phase, change: declared.change },
                 proof_until,
                 next,

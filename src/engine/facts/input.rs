@@ -12,7 +12,7 @@ use mcdns_model::{
     ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
     member::ClusterCheck,
-    traffic::LoadBalancers,
+    traffic::{FoundTargets, LoadBalancers},
 };
 
 use super::Facts;
@@ -142,9 +142,16 @@ impl Facts {
     }
 
     /// Stores what the default check says about a member, like [`Facts::set_check`]. Returns whether that has changed.
-    pub(crate) fn set_load_balancers(&mut self, name: &ClusterName, load_balancers: LoadBalancers) -> bool {
+    pub(crate) fn set_load_balancers(
+        &mut self,
+        name: &ClusterName,
+        load_balancers: LoadBalancers,
+        found: FoundTargets,
+    ) -> bool {
         let Some(state) = self.clusters.states.get_mut(name) else { return false };
-        let has_changed = std::mem::replace(&mut state.load_balancers, load_balancers) != load_balancers;
+        let has_changed = state.load_balancers != load_balancers || state.found_targets != found;
+        state.load_balancers = load_balancers;
+        state.found_targets = found;
         if has_changed {
             self.judge_soon(name);
         }

@@ -17,9 +17,10 @@ use mcdns_model::{
     collections::{CollectBTree as _, SortedSet},
     command, help,
     report::{Entry, ListId, Substitution, UnknownList},
+    traffic::FoundTargets,
 };
 
-use super::Facts;
+use super::{ClusterState, Facts};
 use crate::store::{InventoryEntry, Touched};
 
 impl Facts {
@@ -33,8 +34,12 @@ impl Facts {
             clusters.keys().filter(|name| facts.knows_own_exports(name)).cloned().collect_btree()
         };
         let was_known = known(self);
+        let found = self.reported_targets();
         self.model.reported.clusters =
             report.clusters().map(|(name, entry)| (name.clone(), entry.clone())).collect_btree();
+        let found_now = self.reported_targets();
+        let reseeded = found.keys().chain(found_now.keys()).filter(|name| found.get(*name) != found_now.get(*name));
+        self.staged.extend(reseeded.cloned().map(Touched::Cluster));
         let before = std::mem::replace(&mut self.model.reported.lists, lists);
         self.discovery.use_report(report, &before, &self.model);
         self.discovery.set_held(held);
@@ -55,6 +60,20 @@ impl Facts {
         } else if !switched.is_empty() {
             self.invalidate_own_entries(|key| switched.contains(&ListId::of(key)));
         }
+    }
+
+    /// Returns what the default check has found for each member, according to the site that reads it.
+    pub(crate) fn reported_targets(&self) -> BTreeMap<ClusterName, FoundTargets> {
+        let reported = &self.model.reported;
+        let of_member = |(name, state): (&ClusterName, &ClusterState)| {
+            let remote = reported.remote.clusters.get(name).map(|cluster| &cluster.object);
+            let Resource::Cluster(fact) = &remote.or_else(|| reported.clusters.get(name))?.resource else {
+                return None;
+            };
+            let applies = !fact.found_targets.is_empty() && !state.fact().is_unchecked();
+            applies.then(|| (name.clone(), fact.found_targets.clone()))
+        };
+        self.clusters.states.iter().filter_map(of_member).collect_btree()
     }
 
     /// Returns the reported lists that record objects need and that this server reads directly.
@@ -131,6 +150,7 @@ impl Facts {
             identity,
             is_partly_read: false,
             has_known_exports: self.knows_own_exports(name),
+            found_targets: state.map_or_default(|state| state.found_targets.clone()),
             ..fact.with_conditions(evidence.conditions())
         };
         Arc::new(Object { created: entry.object.created, ..Object::new(Resource::Cluster(fact.into())) })

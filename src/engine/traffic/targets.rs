@@ -1,11 +1,14 @@
 //! Tracks which targets the default check needs, and their states. `default_check.rs` applies those to pools.
 
-use std::{collections::BTreeSet, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use mcdns_model::{
     ClusterName, RecordId,
     collections::{SortedMap, SortedSet},
-    traffic::{CheckTarget, LoadBalancers, TargetState, Watch},
+    traffic::{CheckTarget, FoundTargets, LoadBalancers, TargetState, Watch},
 };
 
 use super::Traffic;
@@ -18,6 +21,8 @@ pub(crate) type WantedTargets = Box<[(CheckTarget, Watch)]>;
 #[derive(Debug, Default)]
 pub(crate) struct Targets {
     members: SortedMap<ClusterName, SortedMap<SocketAddr, Tracked>>,
+    /// The states in reports. Each applies while this server has none of its own.
+    seeds: SortedMap<CheckTarget, TargetState>,
     /// The targets whose users have changed.
     changed: BTreeSet<CheckTarget>,
 }
@@ -34,21 +39,42 @@ struct Tracked {
 impl Targets {
     /// Copies the states without their users.
     pub(super) fn copy_for_simulation(&self) -> Self {
-        let copy = |(socket, one): (&SocketAddr, &Tracked)| {
-            (*socket, Tracked { state: one.state.clone(), ..Tracked::default() })
+        let copy = |(socket, state): (SocketAddr, &TargetState)| {
+            (socket, Tracked { state: state.clone(), ..Tracked::default() })
         };
-        let members = self.members.iter().map(|(name, targets)| (name.clone(), targets.iter().map(copy).collect()));
-        Self { members: members.collect(), changed: BTreeSet::new() }
+        let members = self.members.keys().map(|name| (name.clone(), self.of_member(name).map(copy).collect()));
+        Self { members: members.collect(), ..Self::default() }
     }
 
     pub(crate) fn state(&self, member: &ClusterName, socket: SocketAddr) -> &TargetState {
+        self.or_seed(self.own_state(member, socket), member, socket)
+    }
+
+    fn own_state(&self, member: &ClusterName, socket: SocketAddr) -> &TargetState {
         let tracked = self.members.get(member).and_then(|targets| targets.get(&socket));
         tracked.map_or(&TargetState::Unknown, |tracked| &tracked.state)
     }
 
+    fn or_seed<'a>(&'a self, own: &'a TargetState, member: &ClusterName, socket: SocketAddr) -> &'a TargetState {
+        if *own != TargetState::Unknown || self.seeds.is_empty() {
+            return own;
+        }
+        self.seeds.get(&CheckTarget { member: member.clone(), socket }).unwrap_or(own)
+    }
+
     /// Returns the targets of a member with their states.
-    pub(crate) fn of_member(&self, member: &ClusterName) -> impl Iterator<Item = (SocketAddr, &TargetState)> + Clone {
-        self.members.get(member).into_iter().flatten().map(|(socket, tracked)| (*socket, &tracked.state))
+    fn of_member<'a>(&'a self, member: &'a ClusterName) -> impl Iterator<Item = (SocketAddr, &'a TargetState)> {
+        let targets = self.members.get(member).into_iter().flatten();
+        targets.map(move |(socket, tracked)| (*socket, self.or_seed(&tracked.state, member, *socket)))
+    }
+
+    /// Returns what the report says about the targets of a member. That is nothing unless one has stopped.
+    pub(crate) fn found(&self, member: &ClusterName) -> FoundTargets {
+        if !self.of_member(member).any(|(_, state)| state.is_stopped()) {
+            return FoundTargets::new();
+        }
+        let known = self.of_member(member).filter(|(_, state)| **state != TargetState::Unknown);
+        known.map(|(socket, state)| (socket, state.accepts())).collect()
     }
 
     /// Returns what the targets of a member say together.
@@ -127,6 +153,23 @@ impl Traffic {
         })
     }
 
+    /// Replaces the states from reports. Returns the members for which that changes a state in effect.
+    pub(crate) fn seed_targets(&mut self, reported: BTreeMap<ClusterName, FoundTargets>) -> BTreeSet<ClusterName> {
+        let mut seeds = SortedMap::new();
+        for (member, found) in reported.into_iter().filter(|_| self.options.has_default_check) {
+            for (socket, accepts) in found {
+                let state = if accepts { TargetState::Accepting } else { TargetState::Stopped("as reported".into()) };
+                seeds.insert(CheckTarget { member: member.clone(), socket }, state);
+            }
+        }
+        let before = std::mem::replace(&mut self.targets.seeds, seeds);
+        let seeds = &self.targets.seeds;
+        let changed = before.keys().chain(seeds.keys()).filter(|target| before.get(*target) != seeds.get(*target));
+        let in_effect =
+            changed.filter(|target| *self.targets.own_state(&target.member, target.socket) == TargetState::Unknown);
+        in_effect.map(|target| target.member.clone()).collect()
+    }
+
     /// See [`Targets::replace`].
     pub(crate) fn replace_targets(
         &mut self,
@@ -137,8 +180,8 @@ impl Traffic {
         self.targets.replace(key, before, now);
     }
 
-    /// Forgets the targets without users, and notes what the prober must change. Returns the members that have lost a
-    /// target. Call it after all records of a step are computed.
+    /// Forgets the targets without users, and notes what the prober must change. Returns the members whose targets
+    /// have changed. Call it after all records of a step are computed.
     pub(crate) fn reconcile_targets(&mut self) -> BTreeSet<ClusterName> {
         let mut members = BTreeSet::new();
         for target in std::mem::take(&mut self.targets.changed) {
@@ -147,13 +190,13 @@ impl Traffic {
             let watch = tracked.users.last().map(|(watch, _)| *watch);
             if std::mem::replace(&mut tracked.watch, watch) != watch {
                 self.changes.targets.insert(target.clone(), watch);
+                members.insert(target.member.clone());
             }
             if watch.is_none() {
                 targets.remove(&target.socket);
                 if targets.is_empty() {
                     self.targets.members.remove(&target.member);
                 }
-                members.insert(target.member);
             }
         }
         members

@@ -84,6 +84,8 @@ pub struct ClusterFact {
     pub is_partly_read: bool,
     /// Only in a report: whether the site knows all its ServiceExports of ErieCanal or FSM, and its gateway.
     pub has_known_exports: bool,
+    /// Only in a report: what the site's default check has found, while a target of the member is stopped.
+    pub found_targets: crate::traffic::FoundTargets,
 }
 
 impl ClusterFact {

@@ -74,6 +74,10 @@ pub enum TargetState {
     Stopped(Arc<str>),
 }
 
+/// The targets of one member that have a state, each with whether it accepts connections. A server uses them for those that it
+/// has not reached itself, so that a new Pod brings no dead address back.
+pub type FoundTargets = Vec<(SocketAddr, bool)>;
+
 /// What all targets of one member say together.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LoadBalancers {

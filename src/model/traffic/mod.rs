@@ -49,7 +49,7 @@ pub use check_url::{CHECK_ANNOTATION, CheckUrl};
 pub use class::{Backends, BestCluster};
 pub use client_rules::{ClientMatch, ClientRule, ClientRules, NameAnswers, RuleAnswer, RuleAnswers, WhenDown};
 pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, Outage, PoolDecision, Removal};
-pub use default_check::{CheckTarget, HTTPS, LoadBalancers, NO_CHECK, TargetState, Watch, WebPorts};
+pub use default_check::{CheckTarget, FoundTargets, HTTPS, LoadBalancers, NO_CHECK, TargetState, Watch, WebPorts};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;

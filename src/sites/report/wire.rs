@@ -33,7 +33,7 @@ use mcdns_model::{
     report::{Backend, Entry, Exporter, ListState, Networks, ScopeReport, Shard},
     shared::Shared,
     site::{SiteHeader, Statement, StatementKey, Statements, config, facts::Losses},
-    traffic::{Policy, RecordHealth, WebPorts, failback::FailbackReport},
+    traffic::{FoundTargets, Policy, RecordHealth, WebPorts, failback::FailbackReport},
     view::ViewNames,
     zone_serial::HexDigest,
 };
@@ -155,6 +155,8 @@ struct WireCluster {
     is_host: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     check: Option<Arc<str>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    targets: FoundTargets,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -571,6 +573,7 @@ impl WireCluster {
             known_exports: fact.has_known_exports,
             is_host: fact.is_host,
             check: fact.check.clone(),
+            targets: fact.found_targets.clone(),
             secret,
             labels,
             region,
@@ -601,6 +604,7 @@ impl WireCluster {
             has_known_exports: self.known_exports,
             is_host: self.is_host,
             check: self.check,
+            found_targets: self.targets,
             ..ClusterFact::default()
         };
         let object = Object { created: self.created, ..Object::new(Resource::Cluster(fact.into())) };

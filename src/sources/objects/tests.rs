@@ -134,7 +134,7 @@ fn every_host_kind_is_parsed() {
              cordon_reason: None, probed: None, release: None, \
              unreadable: {Node: Unreadable { reason: \"Forbidden\", message: \"refused\" }}, \
              inventory: None, secret: None, is_under_traffic_control: false, is_host: false, check: None, \
-             identity: None, is_partly_read: false, has_known_exports: false })",
+             identity: None, is_partly_read: false, has_known_exports: false, found_targets: [] })",
         ),
         (
             "apiVersion: core.kubefed.io/v1alpha1\nkind: KubeFedCluster\nmetadata: {name: c1}\nstatus: {conditions: \
@@ -144,7 +144,7 @@ fn every_host_kind_is_parsed() {
              None, region: None, availability_zones: [], labels: {}, cordoned: false, cordon_reason: None, \
              probed: None, release: None, unreadable: {}, \
              inventory: None, secret: None, is_under_traffic_control: false, is_host: false, check: None, \
-             identity: None, is_partly_read: false, has_known_exports: false })",
+             identity: None, is_partly_read: false, has_known_exports: false, found_targets: [] })",
         ),
         (
             format!(

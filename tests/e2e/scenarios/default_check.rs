@@ -39,6 +39,10 @@ fn a_dead_cluster_leaves_without_a_setting_and_a_live_one_stays() {
         until_explained(&server, &format!("{ONE}:80 has stopped accepting connections (timed out)"));
         let published = || world.endpoints("test/service-nginx").into_iter().next();
         until_equal("the DNSEndpoint", &Some(format!("{GLOBAL} 60 A {TWO}")), published);
+        let new_pod = replica(&world).settings(&settings).start();
+        until_explained(&new_pod, &format!("{ONE}:80 has stopped accepting connections (as reported)"));
+        new_pod.until_data(GLOBAL, &[TWO]);
+        drop(new_pod);
         network.heal();
         server.until_data(GLOBAL, &[ONE, TWO]);
 

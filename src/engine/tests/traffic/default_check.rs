@@ -3,9 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use builders::{base_objects, ingress_record, service_alone, slice};
-use mcdns_engine::{Engine, Input, Options, Scenario, Setup, Simulator, TrafficOptions, Update};
+use mcdns_engine::{Engine, Input, Options, Scenario, Setup, Simulator, Staged, TrafficOptions, Update};
 use mcdns_model::{
     Observation, ResourceKind, ServiceRecordFact, Timestamp,
+    report::{SiteReport, Substitution},
     traffic::{Failback, FailoverPolicy, Policy, TargetState, Watch, WebPorts},
 };
 use rstest::rstest;
@@ -25,14 +26,21 @@ fn on_port_443(mut observation: Observation) -> Observation {
 /// A federation whose Services have port 443, and accept connections. Its Ingresses stand for a database on the same
 /// addresses, because they have no web port.
 fn accepting(clusters: &str, more: Vec<Observation>) -> Federation {
+    let mut federation = started(clusters, more, None);
+    federation.wait_until(100);
+    federation.set_targets("", &TargetState::Accepting);
+    federation
+}
+
+/// Like [`accepting`], but before the first connection, and with the report of a `leader`.
+fn started(clusters: &str, more: Vec<Observation>, leader: Option<&Federation>) -> Federation {
     let traffic = TrafficOptions { has_default_check: true, ..TrafficOptions::default() };
     let options = Options { advertise: vec![[192, 0, 2, 53].into()], ..Options::default() };
     let engine = Engine::new(Setup { options, traffic, ..Setup::default() });
     let mut federation = Federation { engine, now: Some(Timestamp(0)) };
+    leader.inspect(|leader| federation.read_report(leader));
     let records = vec![nginx(), ingress_record("nginx", &["db.example.com"])];
     federation.load([base_objects(clusters).into_iter().map(on_port_443).collect(), records, more].concat());
-    federation.wait_until(100);
-    federation.set_targets("", &TargetState::Accepting);
     federation
 }
 
@@ -47,6 +55,12 @@ impl Federation {
         let matching = probed.filter(|(target, _)| target.socket.to_string().starts_with(prefix));
         let states = matching.map(|(target, _)| (target, state.clone())).collect();
         self.engine.step(Input::Targets(states), self.now)
+    }
+
+    fn read_report(&mut self, leader: &Self) {
+        let shard = leader.engine.facts().report_clusters().into_iter().collect();
+        let report = Arc::new(SiteReport { shards: vec![Arc::new(shard)], ..SiteReport::default() });
+        self.engine.stage(Staged::Substitution(Substitution { report, ..Substitution::default() }));
     }
 
     fn watches(&self) -> Vec<Watch> {
@@ -159,6 +173,26 @@ fn a_new_address_outweighs_the_stopped_one_that_it_replaces() {
     federation.set_targets("10.0.0.4", &TargetState::Accepting);
     federation.set_targets("10.20.30.3", &stopped());
     assert_eq!((&*federation.content(""), federation.findings()), ("A 2 4", Vec::new()));
+}
+
+#[test]
+fn a_stopped_address_stays_out_at_new_servers_until_it_accepts_again() {
+    const CLUSTERS: &str = "a us/us1: 10.0.0.1, 10.0.0.3; b eu/eu1: 10.0.0.2";
+    let mut leader = accepting(CLUSTERS, Vec::new());
+    leader.set_targets("10.0.0.1", &stopped());
+    let mut successor = started(CLUSTERS, Vec::new(), Some(&leader));
+    assert_eq!(successor.content(""), "A 2 3");
+    let mut follower = started(CLUSTERS, Vec::new(), Some(&successor));
+    assert_eq!(follower.content(""), "A 2 3");
+
+    successor.set_targets("10.0.0.1", &TargetState::Accepting);
+    follower.read_report(&successor);
+    follower.load(Vec::new());
+    assert_eq!([successor.content(""), follower.content("")], ["A 1 2 3"; 2]);
+
+    let mut unchecked = started(CLUSTERS, Vec::new(), Some(&leader));
+    unchecked.annotate("a", "none");
+    assert_eq!(unchecked.content(""), "A 1 2 3");
 }
 
 #[test]

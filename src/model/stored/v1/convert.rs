@@ -97,6 +97,7 @@ impl From<&ClusterFact> for crate::ClusterFact {
             identity: None,
             is_partly_read: false,
             has_known_exports: false,
+            found_targets: Vec::new(),
             inventory,
             ready,
             offline,
