@@ -278,7 +278,7 @@ networkPolicy:
   adminFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   # -- Egress rules (NetworkPolicyEgressRule). Empty allows all egress, because member API servers can be anywhere.
-  # Rules must also allow the targets of health checks and `probes.peers`; a blocked probe counts as a failure. The
+  # Rules must also allow the targets of health checks, the default check and `probes.peers`; a blocked probe counts as a failure. The
   # self-check and DNSSEC key rollovers need port 53 over UDP and TCP.
   egress: []
 

@@ -173,7 +173,7 @@ reasons! {
         ForeignWriter = "foreign-writer" [event: Unlisted("ForeignWriter")],
         /// The token of a member was not renewed.
         TokenRenewalFailed = "token-renewal-failed" [event: Unlisted("TokenRenewalFailed")],
-        /// The stored certificate authority of a member expires within a year.
+        /// The stored certificate authority of a member is in its last year, or in the last fifth of a shorter life.
         MemberCaExpiring = "member-ca-expiring" [topic: Members],
     }
     WrongObject {
@@ -221,7 +221,7 @@ reasons! {
         RedirectDefeatsCheck = "redirect-defeats-check",
         /// The check of a Ready member fails, or the check of any member cannot be probed.
         ClusterCheckFailing = "cluster-check-failing" [topic: Members],
-        /// The annotation `mcdns.io/check` is no HTTP or HTTPS URL, or has a name that can lead to another cluster.
+        /// The annotation `mcdns.io/check` is neither `none` nor an HTTP or HTTPS URL, or has a name that can lead to another cluster.
         ClusterCheckInvalid = "cluster-check-invalid" [topic: Members],
         /// A policy has `failback: Manual` but no health check, so an unreachable cluster can pin a healthy workload.
         ManualWithoutCheck = "manual-without-check",

@@ -80,7 +80,7 @@ fn follow_readme(network: &Network) {
     mcdns.until_data(SHORT_NAME, &[ONE]);
     let answer =
         shell.run(&format!("dig @{} -p {} +noall +answer {SHORT_NAME}", mcdns.server.ip(), mcdns.server.port()));
-    assert_eq!(answer.split_whitespace().nth(1), Some("60"), "{answer}");
+    assert_eq!(answer.split_whitespace().nth(1), Some("30"), "{answer}");
 
     let backend = |address: &str| Backend::start(SocketAddr::new(address.parse().expect("an address"), 80));
     let [mut ohio, _tokyo] = [ONE, TWO].map(backend);

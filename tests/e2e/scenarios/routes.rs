@@ -229,7 +229,7 @@ fn records_of_external_dns(world: &World, prefix: &str, sources: &[&str]) -> BTr
         let words: Vec<&str> = entry["msg"].as_str().unwrap_or_default().split_whitespace().collect();
         if let ["CREATE:", name, ttl, "IN", kind, targets, ..] = words[..] {
             // 0 leaves the TTL to the provider.
-            let ttl = if ttl == "0" { "60" } else { ttl };
+            let ttl = if ttl == "0" { "30" } else { ttl };
             records.extend(targets.split(';').map(|target| format!("{name}. {ttl} IN {kind} {target}")));
         }
     }

@@ -356,9 +356,9 @@ fn the_ttl_of_a_labelled_service_reaches_a_host_only_server() {
             until_equal("the TTL", &Some(ttl), || server.ask(GLOBAL).ok().filter(|one| one.data == [ONE])?.ttl);
         }
     };
-    until_ttl(60);
-    world.api(1).patch(kinds::SERVICE, POLICY, "", &json!({"metadata": {"annotations": {"mcdns.io/ttl": "30"}}}));
     until_ttl(30);
+    world.api(1).patch(kinds::SERVICE, POLICY, "", &json!({"metadata": {"annotations": {"mcdns.io/ttl": "20"}}}));
+    until_ttl(20);
     let policy = json!({"targetRefs": [{"kind": "Service", "name": "nginx"}], "ttl": 10});
     world.host().create(kinds::TRAFFIC_POLICY, &traffic_policy(POLICY, &policy));
     until_ttl(10);

@@ -143,7 +143,9 @@ async fn coredns_answers_for_a_federation_as_mcdns_does() {
                 (false, true) => "an alias to nothing",
                 (false, false) => "an answer",
             };
-            let expected = if leads_nowhere { BTreeMap::new() } else { ours.answer.clone() };
+            let mut expected = if leads_nowhere { BTreeMap::new() } else { ours.answer.clone() };
+            // Providers get a longer default TTL.
+            expected.values_mut().filter(|ttl| **ttl == 30).for_each(|ttl| *ttl = 60);
             assert_eq!(theirs.answer, expected, "{owner} {record_type}: CoreDNS on the left, mcdns on the right");
             *counts.entry((record_type.to_string(), kind)).or_insert(0) += 1;
         }
