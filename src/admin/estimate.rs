@@ -21,10 +21,10 @@ use mcdns_model::{
     units::TimeSpan,
 };
 use mcdns_plan::{CurrentName, CurrentZone, Desired, Ownership, Plan, SkipReason, Urgency, level, plan, urgencies};
-use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName};
+use mcdns_publish::{Budget, Destination, NamesToPublish, Publisher, PublisherViews, RoutedName, fails_over};
 use mcdns_runtime::plural;
 
-use crate::simulated_zone::{DETECTION_SECONDS, SimulatedZone, fails_over};
+use crate::simulated_zone::{DETECTION_SECONDS, SimulatedZone};
 
 /// The changes of one zone at one publisher.
 struct ZoneChanges<'a> {

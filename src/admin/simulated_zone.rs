@@ -5,8 +5,8 @@ use std::iter::successors;
 use mcdns_dns::{OwnerName, RecordType, rdata_target};
 use mcdns_engine::{Detection, PublishingEstimate, SimulatedName, SimulatedOutcome, Simulation, Survival};
 use mcdns_model::collections::{SortedMap, SortedSet};
-use mcdns_plan::{Content, Group, RecordSet, active_targets, level, type_family};
-use mcdns_publish::{ALIAS_TTL, Publisher, RoutedName};
+use mcdns_plan::{Group, level};
+use mcdns_publish::{ALIAS_TTL, Publisher, RoutedName, fails_over};
 
 /// Route 53's own health checks notice a failure in about this time: three probes, 10 s apart.
 pub(crate) const DETECTION_SECONDS: u64 = 30;
@@ -91,26 +91,6 @@ fn is_lost_at_all_sites(sites: &Survival, publisher: &str, zone: &str) -> bool {
     let writers = sites.publishers.iter().filter(|writer| writer.publisher == publisher && writer.zone == zone);
     let most_survivors = writers.map(|writer| writer.sites.len()).max();
     !sites.lost.is_empty() && most_survivors == Some(0)
-}
-
-/// Whether the provider fails a name over by itself: it monitors every target that `before` has and `after` lacks, and
-/// another target of the same type remains. Each group has the provider's record sets for the name.
-pub(crate) fn fails_over(
-    publisher: &dyn Publisher,
-    apex: &OwnerName,
-    before: Option<&Group>,
-    after: Option<&Group>,
-) -> bool {
-    let (Some(before), Some(remaining)) = (before, after.map(active_targets)) else { return false };
-    // An alias within the zone leads to other sets of the group.
-    let is_nested = |set: &RecordSet| matches!(&set.content, Content::Alias(name) if name.is_below(apex));
-    let sets = before.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A && !is_nested(set));
-    let (kept, lost): (Vec<_>, Vec<_>) = sets.clone().partition(|set| match &set.content {
-        Content::Alias(host) => remaining.contains(host.as_wire()),
-        Content::Data(data) => data.iter().all(|one| remaining.contains(&**one)),
-    });
-    sets.into_iter().any(|set| publisher.monitors(set))
-        && lost.iter().all(|set| publisher.monitors(set) && kept.iter().any(|one| one.record_type == set.record_type))
 }
 
 #[cfg(test)]

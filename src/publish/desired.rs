@@ -22,6 +22,7 @@ mod other_writers;
 mod outdated;
 mod partial;
 mod translation;
+mod unreached;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,6 +46,7 @@ use self::{
     outdated::Restrictions,
     partial::keep_unread_addresses,
     translation::translate,
+    unreached::keep_unreached,
 };
 use crate::{
     Cause, Quarantined, RatedLimitation, RoutedName, WantedSource,
@@ -56,12 +58,12 @@ use crate::{
     records::is_in_any_zone,
 };
 
-pub use self::other_writers::has_foreign_records;
 pub(crate) use self::{
     child_zones::ProviderServers,
     delegations::Delegations,
     handover::{handover_names, is_in_handover, subscribe_to_handovers},
 };
+pub use self::{other_writers::has_foreign_records, unreached::fails_over};
 
 /// What a plan is drafted from.
 #[derive(Clone, Copy)]
@@ -134,6 +136,7 @@ impl<'a> Draft<'a> {
             ..DesiredRecords::default()
         };
         let mut wanted = wanted.unwrap_or_default();
+        keep_unreached(inputs, &mut wanted);
         if zone.publisher.annotation_router().is_none() {
             for name in &mut wanted {
                 name.annotations = None;

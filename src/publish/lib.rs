@@ -66,7 +66,7 @@ pub use budget::Budget;
 pub use capabilities::Capabilities;
 pub use cause::Cause;
 pub use conflicts::conflicts;
-pub use desired::has_foreign_records;
+pub use desired::{fails_over, has_foreign_records};
 pub use destination::{Destination, Neighbour};
 pub use driver::start;
 pub use error::{PublishError, Retry};

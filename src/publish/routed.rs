@@ -34,6 +34,9 @@ pub struct RoutedName {
     pub idle_targets: BTreeSet<Target>,
     /// Whether a split-horizon view has selected the addresses.
     pub is_from_view: bool,
+    /// The name as it would be if the pools that mcdns merely cannot reach were healthy. A provider that checks them itself
+    /// gets this instead.
+    pub if_reached: Option<Arc<RoutedName>>,
 }
 
 /// A name in a provider's form.
@@ -54,6 +57,7 @@ impl From<WantedName> for RoutedName {
             annotations: None,
             idle_targets: BTreeSet::new(),
             is_from_view: false,
+            if_reached: None,
         }
     }
 }
@@ -170,6 +174,7 @@ impl RoutedName {
             annotations: self.annotations.clone(),
             idle_targets: self.idle_targets.clone(),
             is_from_view: self.is_from_view,
+            if_reached: None,
         })
     }
 

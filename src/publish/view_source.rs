@@ -69,6 +69,15 @@ impl NamesToPublish<'_> {
     }
 
     fn with_routing(self, names: Vec<WantedName>) -> Vec<RoutedName> {
+        let mut names = self.route(names);
+        for name in &mut names {
+            let Some((view, wanted)) = self.0.assuming_reach(&name.wanted) else { continue };
+            name.if_reached = NamesToPublish(&view, self.1, self.2).route(vec![wanted]).pop().map(Arc::new);
+        }
+        names
+    }
+
+    fn route(self, names: Vec<WantedName>) -> Vec<RoutedName> {
         let mut policies = self.0.name_policies(&names);
         let is_from_view = self.0.view().is_some();
         let with_routing = |wanted: WantedName| {
@@ -82,7 +91,15 @@ impl NamesToPublish<'_> {
             let annotations = if wanted.record.is_some() { self.0.annotations_at(&wanted.owner) } else { None };
             let idle_targets =
                 if wanted.record.is_some() { self.0.targets_that_may_idle(&wanted.owner) } else { BTreeSet::new() };
-            RoutedName { wanted, routed, policy, annotations: annotations.map(Arc::new), idle_targets, is_from_view }
+            RoutedName {
+                wanted,
+                routed,
+                policy,
+                annotations: annotations.map(Arc::new),
+                idle_targets,
+                is_from_view,
+                if_reached: None,
+            }
         };
         names.into_iter().map(with_routing).collect()
     }

@@ -328,6 +328,7 @@ impl Sites {
             is_name_server_broken: self.self_check.is_name_server_broken,
             unreached_name_servers: self.self_check.unreached_name_servers.clone(),
             tiers: self.self_check.tiers.clone(),
+            host_targets: facts::host_targets::found(&self.roster, engine),
             is_starting: self.is_starting,
             releases: engine.guard().release_count(),
             deletion_guard: (engine.guard().deletion_guard().min_objects, engine.guard().deletion_guard().percent),

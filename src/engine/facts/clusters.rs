@@ -50,6 +50,8 @@ pub struct ClusterState {
     pub(super) found_targets: FoundTargets,
     /// Its standing if the default check said nothing.
     declared: Standing,
+    /// See [`Judgement::unreached_until`].
+    unreached_until: Option<Timestamp>,
     /// See [`Judgement::proof_until`].
     pub(crate) proof_until: Option<Timestamp>,
     /// See [`Judgement::next`].
@@ -133,6 +135,19 @@ impl ClusterState {
         if has_default_check { Standing { phase: self.phase, change: self.change } } else { self.declared }
     }
 
+    /// Returns its standing for a provider that can reach it although this server cannot.
+    pub(crate) fn standing_if_reached(&self) -> Standing {
+        match self.unreached_until {
+            Some(until) => Standing { phase: ClusterPhase::KeptByCheck { until }, change: None },
+            None => self.declared,
+        }
+    }
+
+    /// Whether it is the host cluster of this server's site.
+    pub(crate) fn is_own_host(&self) -> bool {
+        self.fact().is_host && self.site.is_none()
+    }
+
     /// Returns it as one member of a workload. Nobody waits for a member that a Remedy has taken out.
     pub(crate) fn sibling(
         &self,
@@ -169,6 +184,7 @@ impl ClusterState {
             && self.declared.is_equivalent(other.declared)
             && self.is_suspected == other.is_suspected
             && self.proof_until == other.proof_until
+            && self.unreached_until.is_some() == other.unreached_until.is_some()
             && (self.fact().is_host, self.fact().is_unchecked()) == (other.fact().is_host, other.fact().is_unchecked())
             && self.site == other.site
             && self.locality == other.locality
@@ -221,6 +237,7 @@ impl Clusters {
                 proof_until,
                 change,
                 next,
+                ..
             } = judge(load_balancers, judged.map(|state| state.standing(true)));
             let next = next.into_iter().chain(declared.next).min();
             debug_assert!(next.is_none_or(|next| now < Some(next)), "the judgement of {name} would end at once");
@@ -250,6 +267,7 @@ impl Clusters {
                 load_balancers,
                 found_targets: before.map_or_default(|state| state.found_targets.clone()),
                 declared: Standing { phase: declared.phase, change: declared.change },
+                unreached_until: declared.unreached_until,
                 proof_until,
                 next,
                 phase,

@@ -38,6 +38,7 @@ use crate::{
     options::{Options, Setup},
     store::{Model, Touched},
 };
+pub(crate) use clusters::Standing;
 
 /// The inputs of all names, which are the same in every view.
 #[derive(Debug)]

@@ -55,6 +55,9 @@ impl Facts {
             &(&before.cordoned ^ &remote.cordoned) | &(&before.under_traffic_control ^ &remote.under_traffic_control);
         let names = before.clusters.keys().chain(remote.clusters.keys());
         let changed = names.filter(|name| before.clusters.get(*name) != remote.clusters.get(*name));
+        let hosts = before.host_targets.keys().chain(remote.host_targets.keys());
+        let rechecked = hosts.filter(|name| before.host_targets.get(*name) != remote.host_targets.get(*name));
+        self.staged.extend(rechecked.cloned().map(Touched::Cluster));
         for name in changed.chain(&moved).chain(&marked) {
             self.discovery.remote_change.get_or_insert_with(|| format!("cluster {name} of another site changed"));
             self.staged.insert(Touched::Cluster(name.clone()));

@@ -62,18 +62,22 @@ impl Facts {
         }
     }
 
-    /// Returns what the default check has found for each member, according to the site that reads it.
+    /// Returns what the default check has found for each member, according to the site that reads it. For the own host
+    /// cluster, only the other servers can know that.
     pub(crate) fn reported_targets(&self) -> BTreeMap<ClusterName, FoundTargets> {
         let reported = &self.model.reported;
-        let of_member = |(name, state): (&ClusterName, &ClusterState)| {
+        let found = |name: &ClusterName, state: &ClusterState| {
+            if state.is_own_host() {
+                return reported.remote.host_targets.get(name);
+            }
             let remote = reported.remote.clusters.get(name).map(|cluster| &cluster.object);
             let Resource::Cluster(fact) = &remote.or_else(|| reported.clusters.get(name))?.resource else {
                 return None;
             };
-            let applies = !fact.found_targets.is_empty() && !state.fact().is_unchecked();
-            applies.then(|| (name.clone(), fact.found_targets.clone()))
+            Some(&fact.found_targets).filter(|targets| !targets.is_empty())
         };
-        self.clusters.states.iter().filter_map(of_member).collect_btree()
+        let checked = self.clusters.states.iter().filter(|(_, state)| !state.fact().is_unchecked());
+        checked.filter_map(|(name, state)| Some((name.clone(), found(name, state)?.clone()))).collect_btree()
     }
 
     /// Returns the reported lists that record objects need and that this server reads directly.

@@ -70,6 +70,10 @@ impl Inspector<'_> {
         let evaluator = self.layer.context().evaluator();
         let known = evaluator.target_states(&cluster.pool).filter(|(_, state)| **state != TargetState::Unknown);
         notes.extend(known.map(|(socket, state)| format!("{socket} {}", describe_target(state))));
+        let has_targets = self.traffic.options().has_default_check && cluster.pool.web_sockets().next().is_some();
+        if has_targets && member.is_own_host() && !self.traffic.drains().are_shared() && !member.is_from_file() {
+            notes.push("no server outside this cluster checks its load balancer".to_owned());
+        }
         // Every discovered name depends on Services.
         let kinds = workload.member_kinds();
         notes.extend(member.unreadable_for(if kinds.is_empty() { &[ResourceKind::Service] } else { kinds }));

@@ -186,6 +186,8 @@ pub(crate) struct Context<'a> {
     unfollowed_targets: &'a UnfollowedTargets,
     interim_names: &'a BTreeSet<OwnerName>,
     id: LayerId,
+    /// See [`LayerReader::assuming_reach`].
+    assumes_reach: bool,
 }
 
 /// Read access to a layer whose records are computed.
@@ -224,6 +226,7 @@ impl LayerScope {
             unfollowed_targets: &self.unfollowed_targets,
             interim_names: &self.interim_names,
             id: self.id,
+            assumes_reach: false,
         }
     }
 }
@@ -236,11 +239,18 @@ impl Layer {
 
 impl<'a> Context<'a> {
     pub(crate) fn evaluator(&self) -> Evaluator<'a> {
-        self.traffic.evaluator(self.facts, self.model, self.id)
+        let mut evaluator = self.traffic.evaluator(self.facts, self.model, self.id);
+        evaluator.assumes_reach = self.assumes_reach;
+        evaluator
     }
 }
 
 impl<'a> LayerReader<'a> {
+    /// Returns a reader that computes records as if the pools that this server merely cannot reach were healthy.
+    pub(crate) fn assuming_reach(self) -> Self {
+        Self { context: Context { assumes_reach: true, ..self.context }, ..self }
+    }
+
     pub(crate) fn context(&self) -> &Context<'a> {
         &self.context
     }

@@ -14,7 +14,9 @@ use mcdns_model::{
     ClusterName, EndpointId, RecordId,
     collections::{CollectBTree as _, SortedMap, SortedSet},
     holders::ViewHolders,
+    member::ClusterPhase,
     steering::Target,
+    traffic::Pool,
     view::View,
 };
 
@@ -387,6 +389,9 @@ impl Layer {
             context.record_traffic(key, backends, &computed, served, &mut self.siblings.answers).map(Box::new);
         let is_checked = self.scope.id == LayerId::Union && computed.in_force() && !computed.claims.is_empty();
         let targets = if is_checked { context.evaluator().wanted_targets(&computed.traffic) } else { Box::default() };
+        let mut pools = computed.traffic.general.pools.iter();
+        let is_unreached = |pool: &Pool| pool.phase != ClusterPhase::Ready || !pool.stopped.is_empty();
+        let has_unreached_pool = pools.any(is_unreached) && context.goes_to_route53(&computed);
         let usage = context.usage(workload, &computed);
         let named_target = context.named_target(key, workload, &claim, &computed).map(Box::new);
         let ComputedRecord { globals, fallback_ttl, published_ttl, mut claims, mut wanted, .. } = computed;
@@ -411,6 +416,7 @@ impl Layer {
             findings,
             no_targets,
             traffic,
+            has_unreached_pool,
             targets,
             usage,
         })

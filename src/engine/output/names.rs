@@ -9,6 +9,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::Arc,
 };
 
@@ -28,7 +29,7 @@ use crate::{
     layer::{RecordState, UnresolvedNames, WantedContent, Winner},
     store::Lookup,
     update::Update,
-    wire::alias_rrset,
+    wire::{address_rrsets, alias_rrset},
 };
 
 /// Names of one zone that may have changed for publishers.
@@ -77,6 +78,32 @@ impl ServedView<'_> {
         let zone = self.authoritative(apex)?;
         let rrsets = zone.rrsets_at(owner);
         self.wanted(zone, owner.clone(), rrsets, &mut TargetCache::new())
+    }
+
+    /// Returns a name as it would be if the pools that this server merely cannot reach were healthy, and the view that has
+    /// its routing then. Returns `None` unless it goes to Route 53, and may have such a pool.
+    pub fn assuming_reach(&self, wanted: &WantedName) -> Option<(Self, WantedName)> {
+        let key = wanted.record.as_ref().filter(|_| !wanted.targets.is_empty())?;
+        self.layer.records().get(key).filter(|state| state.has_unreached_pool)?;
+        let mut view = *self;
+        view.0.layer = view.0.layer.assuming_reach();
+        let mut name = WantedName { targets: view.targets_by_name(key).remove(&wanted.owner)?, ..wanted.clone() };
+        if name.rrset(RecordType::CNAME).is_none() {
+            let of = |targets: &[ClusterTarget]| -> BTreeSet<IpAddr> {
+                targets.iter().flat_map(|target| &target.addresses).copied().collect_btree()
+            };
+            let rrsets =
+                name.rrsets.extract_if(.., |rrset| matches!(rrset.record_type, RecordType::A | RecordType::AAAA));
+            let rrsets: Vec<Rrset> = rrsets.collect();
+            let all = rrsets
+                .iter()
+                .flat_map(|rrset| rrset.data().iter().filter_map(|data| rdata_address(rrset.record_type, data)));
+            let all: BTreeSet<IpAddr> = all.collect_btree();
+            let of_other_sources = &all - &of(&wanted.targets);
+            name.rrsets.extend(address_rrsets(&(&of_other_sources | &of(&name.targets)), name.ttl));
+            name.rrsets.stable_sort_by_key(|rrset| rrset.record_type);
+        }
+        Some((view, name))
     }
 
     /// True if the name is a level of a service record without targets, which holds a CNAME to the level above.

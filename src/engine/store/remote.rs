@@ -13,6 +13,7 @@ use mcdns_model::{
     member::SiteOutage,
     report::{Entry, UnknownList},
     site::{SiteName, facts::Registry},
+    traffic::FoundTargets,
 };
 
 /// Everything that other sites contribute, apart from their entries.
@@ -34,6 +35,8 @@ pub struct Remote {
     pub servers: SiteServers,
     /// The entries that have disappeared from reports, and whose removal is held.
     pub holds: Vec<RemoteHold>,
+    /// What other servers have found with the default check in host clusters, while a target there is stopped.
+    pub host_targets: SortedMap<ClusterName, FoundTargets>,
     /// What each other server remembers about names.
     pub names: Vec<NameMemory>,
 }

@@ -292,7 +292,7 @@ fn grace_keeps_targets_for_a_while_and_says_when_to_ask_again() {
     assert!(federation.served().contains(&lines("P.eu.example.com 30 CNAME P.example.com.")[0]));
     federation.now = federation.engine.next_deadline();
     assert!(federation.load(Vec::new()).changes.is_empty());
-    assert_eq!(federation.engine.next_deadline(), None);
+    assert_eq!(federation.engine.next_deadline(), Some(Timestamp(1_000_000).plus_seconds(86_400)), "Route 53 loses it");
 }
 
 #[test]

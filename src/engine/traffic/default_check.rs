@@ -6,7 +6,9 @@
 //! | some have stopped, and none accepts | the pool fails, also with the addresses that were never reached |
 //! | one answers requests, and its member is not Ready | the pool is kept, if the workload has a Ready member elsewhere |
 //!
-//! Without such a member, all pools stay anyway, and one that is kept would displace those that can give no proof.
+//! A policy's health check takes the place of the first two rows, unless it takes the short cut in the server's own cluster.
+//!
+//! Without a Ready member, all pools stay anyway, and one that is kept would displace those that can give no proof.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -15,7 +17,8 @@ use mcdns_model::{
     check::{Cause, Finding, Reason, Severity},
     collections::{CollectBTree as _, SortedMap, SortedSet},
     member::{ClusterPhase, Health},
-    traffic::{CheckTarget, Failback, Policy, Pool, TargetState, Watch},
+    steering::Target,
+    traffic::{CheckTarget, Failback, Family, Policy, Pool, TargetState, Watch},
 };
 
 use super::{
@@ -27,21 +30,18 @@ use super::{
 };
 use crate::facts::ClusterState;
 
-/// Whether the default check may lower a pool. It must not cause a failover that only a person can undo, and Route 53 may
-/// still reach a record set that this server cannot.
-pub(super) fn may_lower(policy: &Policy, pool: &Pool) -> bool {
-    policy.failover.failback != Failback::Manual && pool.set.is_none()
+/// Whether the default check may lower pools. It must not cause a failover that only a person can undo.
+pub(super) fn may_lower(policy: &Policy) -> bool {
+    policy.failover.failback != Failback::Manual
 }
 
 impl Evaluator<'_> {
-    /// Applies the table to the pools of a record, unless its policy has a health check.
+    /// Applies the table to the pools of a record, as far as its policy's health check leaves room.
     pub(super) fn apply_default_check(&self, rules: &Rules<'_>, pools: &mut [ClusterPool]) {
-        if rules.check.is_some() {
-            return;
-        }
-        for ClusterPool { pool, .. } in pools.iter_mut() {
-            if may_lower(&rules.policy, pool) {
-                pool.stopped = self.stopped_addresses(pool).into_iter().collect_btree();
+        if may_lower(&rules.policy) && !self.assumes_reach {
+            for ClusterPool { pool, .. } in pools.iter_mut() {
+                let counts = |address: &IpAddr| rules.check.is_none() || self.takes_short_cut(pool, *address);
+                pool.stopped = self.stopped_addresses(pool).into_iter().filter(counts).collect_btree();
             }
         }
         let serves = |pool: &Pool| pool.exclusion.is_none() && !pool.backends.are_down();
@@ -55,6 +55,12 @@ impl Evaluator<'_> {
                 pool.phase = ClusterPhase::KeptByCheck { until };
             }
         }
+    }
+
+    /// Whether this server's probes of an address never cross the load balancer, because kube-proxy handles them.
+    fn takes_short_cut(&self, pool: &Pool, address: IpAddr) -> bool {
+        self.facts.clusters().states[&pool.name].is_own_host()
+            && pool.targets.iter().any(|one| one.target == Target::Address(address))
     }
 
     fn stopped_addresses(&self, pool: &Pool) -> Vec<IpAddr> {
@@ -77,7 +83,7 @@ impl Evaluator<'_> {
     /// Returns the targets that a record needs.
     pub(crate) fn wanted_targets(&self, evaluation: &Evaluation) -> WantedTargets {
         let options = &self.traffic.options;
-        if !options.has_default_check || evaluation.check.is_some() {
+        if !options.has_default_check {
             return WantedTargets::default();
         }
         let mut wanted = SortedSet::new();
@@ -93,7 +99,7 @@ impl Evaluator<'_> {
     /// Returns the pools that the default check may lower, each with whether it has a target that accepts connections.
     pub(crate) fn default_checked_pools(&self, evaluation: &Evaluation) -> SortedMap<ClusterName, bool> {
         let general = &evaluation.general;
-        let pools = general.pools.iter().filter(|pool| may_lower(&general.policy, pool));
+        let pools = general.pools.iter().filter(|_| may_lower(&general.policy));
         pools.map(|pool| (pool.name.clone(), self.target_states(pool).any(|(_, state)| state.accepts()))).collect()
     }
 
@@ -108,14 +114,21 @@ impl Evaluator<'_> {
             Some(finding.with_severity(Severity::Warning).help(help))
         };
         let pools = evaluation.general.pools.iter();
-        pools.filter(|pool| pool.exclusion.is_none() && pool.fails_default_check()).filter_map(finding).collect()
+        let failing = pools.filter(|pool| pool.exclusion.is_none() && pool.fails_default_check());
+        let mut findings: Vec<_> = failing.filter_map(finding).collect();
+        let own = evaluation.general.own();
+        if !findings.is_empty() && evaluation.check.is_none() && own.failed_open() {
+            let address = Family::address_noun(own.only_failed_family());
+            let message = format!("no {address} of a healthy cluster accepts connections, so the stopped ones stay");
+            findings.push(Finding::new(Reason::AllChecksFailing, message).help("repair one of the load balancers"));
+        }
+        findings
     }
 }
 
 fn watch_of(state: &ClusterState, pool: &Pool) -> Watch {
     // Inside a cluster, kube-proxy takes a short cut past its load balancers.
-    let is_own = state.fact().is_host && state.site.is_none();
-    if is_own || state.is_from_file() || state.fact().is_unchecked() {
+    if state.is_own_host() || state.is_from_file() || state.fact().is_unchecked() {
         Watch::Skip
     } else if state.health != Health::Ready && pool.web_ports.is_of_service {
         Watch::Ask

@@ -77,7 +77,7 @@ impl Evaluator<'_> {
         OwnHealth { view, kept_failing, unprobed, held_down, published }
     }
 
-    /// Returns for each pool whether any of its addresses passes the policy's check; `None` unless one does, or all fail.
+    /// Returns for each pool whether any of its addresses passes the policy's check; `None` unless all fail, or a pass proves life.
     pub(super) fn passing_pools(&self, rules: &Rules<'_>, pools: &[&mut Pool]) -> Vec<Option<bool>> {
         let probes: Vec<_> = pools.iter().map(|pool| probes_of(rules.check.as_ref(), slice::from_ref(pool))).collect();
         let results = probes
@@ -91,7 +91,7 @@ impl Evaluator<'_> {
         let passes = |probes: &BTreeSet<Probe>| {
             let has = |probe: &Probe, verdict| verdicts.get(&probe.address) == Some(&verdict);
             if probes.iter().any(|probe| has(probe, AddressVerdict::Passing)) {
-                return Some(true);
+                return rules.check.as_ref()?.proves_life().then_some(true);
             }
             let all_fail = !probes.is_empty() && probes.iter().all(|probe| has(probe, AddressVerdict::Failing));
             all_fail.then_some(false)

@@ -193,6 +193,8 @@ pub(crate) struct Evaluator<'a> {
     model: ViewedModel<'a>,
     traffic: &'a Traffic,
     layer: &'a TrafficLayer,
+    /// Whether the pools that this server merely cannot reach count as healthy.
+    pub(crate) assumes_reach: bool,
 }
 
 impl TrafficLayer {
@@ -278,7 +280,7 @@ impl Traffic {
     }
 
     pub(crate) fn evaluator<'a>(&'a self, facts: &'a Facts, model: ViewedModel<'a>, layer: LayerId) -> Evaluator<'a> {
-        Evaluator { facts, model, traffic: self, layer: self.layer(layer) }
+        Evaluator { facts, model, traffic: self, layer: self.layer(layer), assumes_reach: false }
     }
 
     pub(crate) fn changes(&self) -> &TrafficChanges {

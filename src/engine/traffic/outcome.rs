@@ -173,7 +173,8 @@ impl Evaluation {
     /// Whether a pool will stay in the answers although its cluster is not Ready, because it passes a check.
     pub(crate) fn is_kept_by_check(&self, index: usize) -> bool {
         let pool = &self.general.pools[index];
-        let has_check = !self.health.addresses.is_empty();
+        let has_check =
+            !self.health.addresses.is_empty() && self.check.as_ref().is_some_and(|check| check.proves_life());
         let passes =
             has_check && pool.each_address().all(|address| self.health.verdict(address) == AddressVerdict::Passing);
         let is_checked = passes || matches!(pool.phase, ClusterPhase::KeptByCheck { .. });

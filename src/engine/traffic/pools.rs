@@ -24,7 +24,7 @@ use mcdns_model::{
 use super::{AudienceResult, Evaluator, default_check::may_lower, evaluate::Rules};
 use crate::{
     adapters::Workload,
-    facts::ClusterState,
+    facts::{ClusterState, Standing},
     store::{IfDown, Lookup, Resolved},
 };
 
@@ -94,7 +94,6 @@ impl<'a> Evaluator<'a> {
                 if let Some(set) = set {
                     pool = pool.in_set(set);
                 }
-                pool.phase = state.standing(may_lower(&rules.policy, &pool)).phase;
                 if let Some(exclusion) = pool.exclusion {
                     pool.missing = self.why_missing(workload, name, exclusion, export.as_ref().ok());
                 }
@@ -108,10 +107,14 @@ impl<'a> Evaluator<'a> {
         pools
     }
 
+    fn standing(&self, rules: &Rules<'_>, state: &ClusterState) -> Standing {
+        if self.assumes_reach { state.standing_if_reached() } else { state.standing(may_lower(&rules.policy)) }
+    }
+
     /// Gives the pools of clusters that have just left or returned their previous phase, if the others may follow.
     fn await_siblings(&self, rules: &Rules<'_>, pools: &mut [ClusterPool]) {
         let states = &self.facts.clusters().states;
-        let standing = |pool: &Pool| states[&pool.name].standing(may_lower(&rules.policy, pool));
+        let standing = |pool: &Pool| self.standing(rules, &states[&pool.name]);
         if !pools.iter().any(|one| standing(&one.pool).change.is_some()) {
             return;
         }
@@ -145,7 +148,7 @@ impl<'a> Evaluator<'a> {
         // A load balancer without a ready endpoint may refuse connections, even if its name should stay.
         let has_endpoint = |export: &&Export<_>| export.endpoints.is_none_or(|count| count.ready > 0);
         let web_ports = export.ok().filter(has_endpoint).map_or_default(|export| export.web_ports);
-        let pool = Pool { is_held, web_ports, ..Pool::new(location, state.phase) };
+        let pool = Pool { is_held, web_ports, ..Pool::new(location, self.standing(rules, state).phase) };
         let followed = export.map_err(|exclusion| *exclusion).and_then(|one| self.follow_export(workload, rules, one));
         let (resolved, backends) = match followed {
             Ok(found) => found,

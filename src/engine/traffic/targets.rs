@@ -70,9 +70,14 @@ impl Targets {
 
     /// Returns what the report says about the targets of a member. That is nothing unless one has stopped.
     pub(crate) fn found(&self, member: &ClusterName) -> FoundTargets {
-        if !self.of_member(member).any(|(_, state)| state.is_stopped()) {
-            return FoundTargets::new();
+        if self.of_member(member).any(|(_, state)| state.is_stopped()) {
+            self.known(member)
+        } else {
+            FoundTargets::new()
         }
+    }
+
+    fn known(&self, member: &ClusterName) -> FoundTargets {
         let known = self.of_member(member).filter(|(_, state)| **state != TargetState::Unknown);
         known.map(|(socket, state)| (socket, state.accepts())).collect()
     }
@@ -143,6 +148,11 @@ impl Targets {
 impl Traffic {
     pub(crate) fn targets(&self) -> &Targets {
         &self.targets
+    }
+
+    /// Returns the targets of a member that have a state.
+    pub fn known_targets(&self, member: &ClusterName) -> FoundTargets {
+        self.targets.known(member)
     }
 
     /// Returns all targets of the default check, each with what the prober does with it.

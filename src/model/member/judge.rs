@@ -103,6 +103,9 @@ pub struct Judgement {
     pub is_suspected: bool,
     /// Set while its pools stay if their load balancer answers requests: when that ends.
     pub proof_until: Option<Timestamp>,
+    /// Set while nothing but its API server speaks against it: when its last known addresses become too old for a provider
+    /// that checks them itself.
+    pub unreached_until: Option<Timestamp>,
     /// The last change of its phase, for one round of probes.
     pub change: Option<RecentChange>,
     /// When the judgement changes although the evidence does not.
@@ -142,7 +145,10 @@ impl<'a> Evidence<'a> {
         let turned_at = self.check.and_then(|check| check.turned_at);
         let suspicion_end = pending(turned_at.map(|at| after(at, options.until_unready())), now);
         let change = self.recent_change(phase, options, now);
-        let proof_until = self.proof_until(phase, unready_since, now);
+        let unreached_until = self.undecided_until(phase, unready_since, DEFAULT_MAX_STALE, now);
+        let has_proof = self.load_balancers == LoadBalancers::Answering;
+        let proof_until = self.undecided_until(phase, unready_since, MAX_PROOF, now).filter(|_| has_proof);
+        let ends = [phase.end(), suspicion_end, pending(proof_until, now), pending(unreached_until, now)];
         Judgement {
             conditions,
             health,
@@ -153,11 +159,9 @@ impl<'a> Evidence<'a> {
             wants_probe: self.has_check_turned(),
             is_suspected: suspicion_end.is_some() || self.check.is_some_and(|check| check.is_in_doubt),
             proof_until,
+            unreached_until,
             change,
-            next: [phase.end(), suspicion_end, pending(proof_until, now), change.map(|change| change.until)]
-                .into_iter()
-                .flatten()
-                .min(),
+            next: ends.into_iter().flatten().chain(change.map(|change| change.until)).min(),
         }
     }
 
@@ -265,11 +269,17 @@ impl<'a> Evidence<'a> {
         RecentChange::after(running, (before, phase), now?, after(now?, options.round()))
     }
 
-    fn proof_until(&self, phase: ClusterPhase, since: Option<Timestamp>, now: Option<Timestamp>) -> Option<Timestamp> {
+    /// Returns the time at which an outage that no check has decided reaches the age `limit`, unless that is past.
+    fn undecided_until(
+        &self,
+        phase: ClusterPhase,
+        since: Option<Timestamp>,
+        limit: Duration,
+        now: Option<Timestamp>,
+    ) -> Option<Timestamp> {
         let is_undecided = matches!(phase, ClusterPhase::InGrace { .. } | ClusterPhase::GraceOver);
-        let has_proof = self.load_balancers == LoadBalancers::Answering && !self.entry.is_under_traffic_control;
-        let expiry = after(since.unwrap_or(Timestamp(0)), MAX_PROOF);
-        (is_undecided && has_proof && now.is_none_or(|now| now < expiry)).then_some(expiry)
+        let end = after(since.unwrap_or(Timestamp(0)), limit);
+        (is_undecided && !self.entry.is_under_traffic_control && now.is_none_or(|now| now < end)).then_some(end)
     }
 
     fn check_state(&self) -> Option<CheckState> {

@@ -319,12 +319,12 @@ pub(super) fn withhold_ipv6_of_standbys(families: &mut [FamilyDecision], pools: 
     ipv6.active_tiers = None;
 }
 
-/// Returns what the policy's check, or else the default check, says about the addresses that a pool has in one family.
+/// Returns what the default check or the policy's check says about the addresses that a pool has in one family.
 fn check_of(pool: &Pool, family: Family, view: Option<&HealthView>) -> Check {
     let view = match view {
+        _ if pool.has_stopped(family) => return Check::Failing,
         Some(view) if pool.is_probed() => view,
         _ if pool.is_expired => return Check::Expired,
-        _ if pool.has_stopped(family) => return Check::Failing,
         _ => return Check::None,
     };
     let verdicts = pool.each_address().map(|address| (family.contains(address), view.verdict(address)));
@@ -366,8 +366,7 @@ fn apply_drain(families: &mut [FamilyDecision], pools: &[Pool], drain: &Drain) -
 
 impl FamilyDecision {
     fn new(family: Family, decider: &Decider<'_>, view: Option<&HealthView>) -> Self {
-        let best = decider.best_cluster;
-        let pools = decider.pools.iter().map(|pool| PoolDecision::new(pool, family, best, view)).collect();
+        let pools = decider.pools.iter().map(|pool| PoolDecision::new(pool, family, decider, view)).collect();
         Self { family, failed_open: false, is_withheld: false, active_tiers: None, pools }
     }
 
@@ -554,12 +553,18 @@ impl FamilyDecision {
 
 impl PoolDecision {
     /// Classifies a pool, and removes it unless it is healthy. `view` is `None` without a check.
-    fn new(pool: &Pool, family: Family, best: BestCluster, view: Option<&HealthView>) -> Option<Self> {
+    fn new(pool: &Pool, family: Family, decider: &Decider<'_>, view: Option<&HealthView>) -> Option<Self> {
         if !family.may_be_in(pool) {
             return None;
         }
         let own_check = check_of(pool, family, view);
-        let check = own_check.or_of_member(pool.phase);
+        let best = decider.best_cluster;
+        let proves_life = decider.policy.health_check.as_ref().is_none_or(|check| check.proves_life());
+        let check = match own_check {
+            Check::Passing if !proves_life && pool.phase != ClusterPhase::Ready => Check::None,
+            other => other,
+        };
+        let check = check.or_of_member(pool.phase);
         let is_candidate = pool.exclusion.is_none() && family.is_in(pool);
         let mut class = is_candidate.then(|| Class::of(pool.backends, pool.phase, best, check));
         if pool.is_held {
@@ -578,10 +583,10 @@ impl PoolDecision {
             _ if pool.is_held && !pool.phase.is_withdrawn() => Some(Removal::Ineligible(Exclusion::Held)),
             _ => Some(Removal::Ineligible(Exclusion::Withdrawn)),
         };
-        let may_serve = |address| match view {
-            Some(view) => matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown),
-            None => !pool.stopped.contains(&address),
+        let passes = |address| {
+            view.is_none_or(|view| matches!(view.verdict(address), AddressVerdict::Passing | AddressVerdict::Unknown))
         };
+        let may_serve = |address| passes(address) && !pool.stopped.contains(&address);
         let addresses = pool.each_address().filter(|one| family.contains(*one) && may_serve(*one)).collect_btree();
         Some(Self { removal, addresses, tier: pool.tier, replaces: Vec::new(), outage: None, class })
     }

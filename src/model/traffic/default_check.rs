@@ -75,7 +75,7 @@ pub enum TargetState {
 }
 
 /// The targets of one member that have a state, each with whether it accepts connections. A server uses them for those that it
-/// has not reached itself, so that a new Pod brings no dead address back.
+/// has not reached itself: after a restart, and in its own cluster.
 pub type FoundTargets = Vec<(SocketAddr, bool)>;
 
 /// What all targets of one member say together.
@@ -130,6 +130,12 @@ impl TargetState {
 }
 
 impl CheckPolicy {
+    /// Whether a pass shows that the cluster lives. On the web ports, a proxy accepts connections without a backend. Databases
+    /// rely on a bare connection to other ports.
+    pub fn proves_life(&self) -> bool {
+        self.protocol != Protocol::Tcp || ![HTTP, HTTPS].contains(&self.port)
+    }
+
     /// The timers and thresholds of the default check. Its retries span three seconds, which outlasts a short gap.
     /// They are so many that heavy packet loss does not fail them all.
     pub fn of_default_check() -> Self {

@@ -24,6 +24,7 @@ mod claim_ages;
 mod cluster_selection;
 mod config_deletions;
 mod entries;
+pub(crate) mod host_targets;
 mod loss_evidence;
 mod name_servers;
 mod own_losses;
@@ -322,6 +323,7 @@ impl Facts {
             mixed_hosts: header.mixed_hosts.clone(),
         });
         remote.names = names.collect();
+        remote.host_targets = host_targets::believed(roster);
         remote.servers = name_servers::of_all_sites(roster, engine);
     }
 

@@ -4,7 +4,7 @@ use mcdns_model::check::{Reason, Severity};
 use rstest::rstest;
 
 use super::{
-    model::{CLUSTERS, Edit, Event, Extra, Name, Object, Routing, Setup, Shape, Steering},
+    model::{CLUSTERS, Edit, Event, Extra, Name, Object, Routing, Setup, Shape, Steering, Stop},
     oracle::CLIENTS,
     world::World,
 };
@@ -310,6 +310,58 @@ async fn the_last_standby_outlasts_an_outage_but_no_cordon_or_drain(
         world.pass(Event::Wait(400)).await;
         assert_eq!(world.sets(), healthy);
     }
+}
+
+#[rstest]
+#[case::peers([Routing::None; 2], None)]
+#[case::weights([Routing::Weight(50); 2], None)]
+#[case::roles(ROLES, None)]
+#[case::tiers(ROLES, Some(Steering::Tiers))]
+#[tokio::test]
+async fn route_53_judges_a_set_that_mcdns_merely_cannot_reach(
+    #[case] routings: [Routing; 2],
+    #[case] policy: Option<Steering>,
+    #[values(Event::Unreachable(0, true), Event::Stopped(0, Some(Stop::Blocked)))] outage: Event,
+    #[values(Event::Cordon(0, true), Event::Drain(0, true))] decision: Event,
+) {
+    let mut world = World::start(SETUP, vec![Name { policy, ..with_load_balancers(routings) }]).await;
+    let (healthy, clients) = (world.sets(), world.clusters_for("DE"));
+    for event in [outage, Event::Restart] {
+        world.pass(event).await;
+        assert_eq!((&world.sets(), &world.clusters_for("DE")), (&healthy, &clients));
+    }
+    world.pass(decision).await;
+    world.pass(Event::Wait(400)).await;
+    assert!(!world.observe()[0].published.contains(&(0, 0)), "{}", world.sets());
+}
+
+#[tokio::test]
+async fn an_unreachable_cluster_leaves_route_53_after_a_day_and_is_not_added_meanwhile() {
+    let mut world = World::start(SETUP, vec![with_load_balancers([Routing::None; 2])]).await;
+    world.pass(Event::Unreachable(0, true)).await;
+    world.pass(Event::Wait(22 * 3600)).await;
+    assert_eq!(world.clusters_for("DE")[0], "ab");
+    world.pass(Event::Wait(3600)).await;
+    assert_eq!(world.clusters_for("DE")[0], "b");
+
+    let mut world = World::start(SETUP, vec![with_load_balancers([Routing::None; 2])]).await;
+    for event in [Event::Cordon(0, true), Event::Unreachable(0, true), Event::Cordon(0, false)] {
+        world.pass(event).await;
+    }
+    assert_eq!(world.clusters_for("DE")[0], "b");
+}
+
+#[rstest]
+#[case::addresses(Shape::Address, SETUP)]
+#[case::without_target_health(Shape::AwsHost, Setup { evaluates_target_health: false, ..SETUP })]
+#[tokio::test]
+async fn mcdns_removes_a_stopped_load_balancer_that_route_53_does_not_check(
+    #[case] shape: Shape,
+    #[case] setup: Setup,
+) {
+    let mut world = World::start(setup, vec![name_of(&[(shape, Routing::Weight(50)); 2])]).await;
+    world.pass(Event::Stopped(0, Some(Stop::Dead))).await;
+    assert_eq!(world.clusters_for("DE")[0], "b");
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use support::random::Rng;
 
-use super::model::{CLUSTERS, Edit, Event, Extra, History, Name, Object, Routing, Run, Setup, Shape, Steering};
+use super::model::{CLUSTERS, Edit, Event, Extra, History, Name, Object, Routing, Run, Setup, Shape, Steering, Stop};
 
 const STEPS: u8 = 12;
 /// For each cluster, the annotation that a team would give it. A rollout replaces one row with another.
@@ -50,6 +50,7 @@ fn events(rng: &mut Rng) -> Vec<Event> {
     let mut cordoned = None;
     let mut drained = None;
     let mut unreachable = None;
+    let mut stopped = None;
     let mut is_impaired = false;
     let mut events = Vec::new();
     for _ in 0..STEPS {
@@ -59,7 +60,7 @@ fn events(rng: &mut Rng) -> Vec<Event> {
             Some(earlier) => (earlier, false),
             None => (*state.insert(cluster), true),
         };
-        events.push(match rng.below(21) {
+        events.push(match rng.below(23) {
             0 | 1 => {
                 let (cluster, is_on) = toggle(&mut cordoned);
                 Event::Cordon(cluster, is_on)
@@ -77,6 +78,10 @@ fn events(rng: &mut Rng) -> Vec<Event> {
             8 => {
                 is_impaired = !is_impaired;
                 Event::OnlyRecordChanges(is_impaired)
+            }
+            9 | 10 => {
+                let (cluster, is_on) = toggle(&mut stopped);
+                Event::Stopped(cluster, is_on.then(|| *rng.choose(&[Stop::Dead, Stop::Blocked])))
             }
             _ => Event::None,
         });

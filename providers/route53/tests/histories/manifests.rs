@@ -73,7 +73,7 @@ pub(super) fn policy(index: usize, name: &Name) -> Option<String> {
     let kind = if name.has_ingresses { "Ingress" } else { "Service" };
     spec["targetRefs"] = json!([{"kind": kind, "name": format!("web{index}")}]);
     if name.has_check {
-        spec["healthCheck"] = json!({"protocol": "TCP", "port": 443});
+        spec["healthCheck"] = json!({"protocol": "TCP", "port": 8443});
     }
     let metadata = json!({"name": format!("web{index}"), "namespace": "shop"});
     Some(
@@ -105,7 +105,7 @@ pub(super) fn workload(index: usize, cluster: usize, object: &Object, is_ingress
     let mut published = json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"name": name, "namespace": "shop", "creationTimestamp": created, "annotations": annotations},
-        "spec": {"type": "LoadBalancer", "selector": {"app": name}},
+        "spec": {"type": "LoadBalancer", "selector": {"app": name}, "ports": [{"port": 443}]},
         "status": {"loadBalancer": {"ingress": ingress}},
     });
     let pod = json!({"addresses": ["10.0.0.1"], "conditions": {"ready": object.is_ready}});

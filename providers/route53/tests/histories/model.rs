@@ -114,6 +114,24 @@ pub(super) struct Cluster {
     pub is_drained: bool,
     /// Whether mcdns cannot reach it, although clients can.
     pub is_unreachable: bool,
+    /// Set while the default check finds its load balancers stopped.
+    pub stopped: Option<Stop>,
+}
+
+/// Why the default check finds load balancers stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stop {
+    /// They are down. Only those that the check covers are, because nobody would notice the others.
+    Dead,
+    /// A firewall blocks only mcdns.
+    Blocked,
+}
+
+impl Cluster {
+    /// Returns why the default check finds an object stopped, if it does.
+    pub(super) fn stop_of(self, object: &Object) -> Option<Stop> {
+        self.stopped.filter(|_| object.is_ready && !object.shape.is_written_target())
+    }
 }
 
 /// An event that concerns all names.
@@ -123,6 +141,7 @@ pub(super) enum Event {
     Cordon(usize, bool),
     Drain(usize, bool),
     Unreachable(usize, bool),
+    Stopped(usize, Option<Stop>),
     /// Route 53 accepts changes of records, but no other write and no list of checks.
     OnlyRecordChanges(bool),
     Restart,

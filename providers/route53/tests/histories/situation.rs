@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use support::route53::continent_of;
 
-use super::model::{Cluster, Extra, Name, Object, Routing, Setup, Shape, Steering};
+use super::model::{Cluster, Extra, Name, Object, Routing, Setup, Shape, Steering, Stop};
 
 /// A load balancer: the index of its cluster, and its generation.
 pub(super) type Target = (usize, u8);
@@ -30,12 +30,14 @@ impl Situation<'_> {
     /// Whether an object serves the clients that get it.
     fn works(&self, cluster: usize, object: &Object) -> bool {
         let is_ready = object.is_ready || object.extra == Extra::MayIdle;
-        is_ready && (object.passes || !self.name.has_check) && !self.clusters[cluster].is_cordoned
+        let is_dead = self.clusters[cluster].stop_of(object) == Some(Stop::Dead);
+        is_ready && !is_dead && (object.passes || !self.name.has_check) && !self.clusters[cluster].is_cordoned
     }
 
     /// Whether mcdns knows that an object works.
     pub(super) fn is_healthy(&self, cluster: usize, object: &Object) -> bool {
-        self.works(cluster, object) && (self.name.has_check || !self.clusters[cluster].is_unreachable)
+        let is_reached = !self.clusters[cluster].is_unreachable && self.clusters[cluster].stop_of(object).is_none();
+        self.works(cluster, object) && (self.name.has_check || is_reached)
     }
 
     pub(super) fn healthy(&self) -> impl Iterator<Item = (usize, &Object)> + Clone {

@@ -14,7 +14,7 @@ use mcdns_model::{
     Timestamp,
     check::{Finding, Severity},
     discovery::{DiscoveryOptions, SourceKind},
-    traffic::{AddressVerdict, Drain, ProbeFlags, ProbeResult},
+    traffic::{AddressVerdict, Drain, ProbeFlags, ProbeResult, TargetState},
 };
 use mcdns_plan::to_text;
 use mcdns_publish::{EngineSource, Scope};
@@ -28,7 +28,7 @@ use tempfile::TempDir;
 
 use super::{
     manifests::{self, LoadBalancer, host_name},
-    model::{CHECKS, CLUSTERS, Cluster, Edit, Event, Name, Setup},
+    model::{CHECKS, CLUSTERS, Cluster, Edit, Event, Name, Setup, Stop},
     oracle::{Answers, CLIENTS, Seen, Unattended},
     situation::{Situation, Target},
 };
@@ -73,6 +73,7 @@ impl Server {
             discovery: options,
             route53_zones: vec![(name(APEX), None)],
             geolocated_zones: [name(APEX)].into(),
+            traffic: mcdns_engine::TrafficOptions { has_default_check: true, ..Default::default() },
             ..mcdns_engine::Setup::default()
         });
         let mut settings = json!({"managedHealthChecks": setup.has_managed_checks});
@@ -152,6 +153,7 @@ impl World {
                 self.clusters[cluster].is_unreachable = is_unreachable;
                 self.write("host/federation.yaml", Some(manifests::federation(&self.clusters)));
             }
+            Event::Stopped(cluster, stop) => self.clusters[cluster].stopped = stop,
             Event::OnlyRecordChanges(is_on) => {
                 self.can_create_checks &= !is_on;
                 self.fixture.service.accept_only_record_changes(is_on);
@@ -217,12 +219,26 @@ impl World {
     fn failing(&self) -> Vec<String> {
         let mut failing = Vec::new();
         for (index, name) in self.names.iter().enumerate() {
-            for (cluster, object) in name.all().filter(|(_, object)| !object.passes) {
+            let is_dead = |cluster: usize, object| self.clusters[cluster].stop_of(object) == Some(Stop::Dead);
+            for (cluster, object) in name.all().filter(|(cluster, object)| !object.passes || is_dead(*cluster, object))
+            {
                 let LoadBalancer { host, addresses } = LoadBalancer::of(index, cluster, object);
                 failing.extend(addresses.into_iter().chain(host));
             }
         }
         failing
+    }
+
+    /// Returns what Route 53 sees fail when load balancers of a name are dead: their target health, and their own checks.
+    fn dead_values(&self, index: usize, sets: &[RecordSet]) -> Vec<String> {
+        let is_dead = |cluster: usize| {
+            self.names[index].objects[cluster]
+                .is_some_and(|one| self.clusters[cluster].stop_of(&one) == Some(Stop::Dead))
+        };
+        let targets = sets.iter().flat_map(values);
+        let dead = targets.filter(|value| self.target(value).is_some_and(|((cluster, _), _)| is_dead(cluster)));
+        let checks = (0..CLUSTERS.len()).filter(|cluster| is_dead(*cluster)).map(|cluster| CHECKS[cluster].to_owned());
+        dead.cloned().chain(checks).collect()
     }
 
     /// Lets the server read the directory, probe and publish.
@@ -244,6 +260,15 @@ impl World {
             let probes =
                 engine.traffic().probe_results().map(|(probe, _)| (probe.clone(), result(probe.address.to_string())));
             engine.step(Input::Probes(probes.collect(), ProbeFlags::default()), now)
+        });
+        let stopped = CLUSTERS.into_iter().zip(self.clusters).filter(|(_, state)| state.stopped.is_some());
+        let stopped: Vec<_> = stopped.map(|((cluster, _), _)| cluster).collect();
+        self.server.update(|engine| {
+            let states = engine.traffic().watched_targets().map(|(target, _)| {
+                let is_stopped = stopped.contains(&&*target.member);
+                (target, if is_stopped { TargetState::Stopped("timed out".into()) } else { TargetState::Accepting })
+            });
+            engine.step(Input::Targets(states.collect()), now)
         });
         for ((cluster, _), state) in CLUSTERS.into_iter().zip(self.clusters) {
             // A high TTL needs no time to be lowered.
@@ -325,6 +350,7 @@ impl World {
         }
         let observe = |(index, sets): (usize, &Vec<RecordSet>)| {
             let host = host_name(index);
+            let failing = [failing.clone(), self.dead_values(index, sets)].concat();
             let answers = |client| {
                 let mut answers = self.resolve(sets, &host, client, &failing);
                 let unattended = |target: &Target| (*target, self.unattended(sets, &host, client, *target, &checks));

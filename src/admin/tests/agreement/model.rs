@@ -282,7 +282,7 @@ impl Workload {
         let workload = WorkloadRef { kind: WorkloadKind::Service, name: NamespacedName::new("shop", self.name) };
         let policy = Policy {
             targets: vec![RecordId::of_workload(&workload, None)],
-            health_check: spec.has_check.then(|| Arc::new(CheckPolicy::new(Protocol::Tcp, 80))),
+            health_check: spec.has_check.then(|| Arc::new(CheckPolicy::new(Protocol::Tcp, 8080))),
             failover: FailoverPolicy {
                 tiers: self.instances[..spec.tiers].iter().map(|instance| only(instance.cluster)).collect(),
                 failback_delay: Duration::from_secs(if spec.delays_failback { FAILBACK_DELAY } else { 0 }),

@@ -7,7 +7,7 @@ use mcdns_engine::{Engine, Input, Options, Scenario, Setup, Simulator, Staged, T
 use mcdns_model::{
     Observation, ResourceKind, ServiceRecordFact, Timestamp,
     report::{SiteReport, Substitution},
-    traffic::{Failback, FailoverPolicy, Policy, TargetState, Watch, WebPorts},
+    traffic::{CheckPolicy, Failback, FailoverPolicy, Policy, Protocol, TargetState, Watch, WebPorts},
 };
 use rstest::rstest;
 
@@ -92,6 +92,7 @@ fn a_name_whose_load_balancers_have_all_stopped_keeps_them() {
     let mut federation = accepting(TWO, Vec::new());
     federation.set_targets("", &stopped());
     assert_eq!(federation.content(""), "A 1 2");
+    assert!(federation.report().contains("no address of a healthy cluster accepts"), "{}", federation.report());
 }
 
 #[test]
@@ -226,7 +227,27 @@ fn what_a_person_has_declared_wins() {
     assert_eq!((&*federation.content(""), &*federation.database()), ("A 2", "1 2"));
     federation.load(vec![file_policy(checked())]);
     federation.fail(&[]);
-    assert_eq!((&*federation.content(""), federation.watches()), ("A 1 2", Vec::new()));
+    assert_eq!(federation.content(""), "A 1 2");
+}
+
+#[rstest]
+#[case::a_proxy_accepts(443, TargetState::Accepting, "A 2")]
+#[case::a_pod_answers(443, TargetState::Answering, "A 1 2")]
+#[case::a_database_accepts(5432, TargetState::Accepting, "A 1 2")]
+fn a_tcp_check_of_a_web_port_keeps_no_lost_cluster(
+    #[case] port: u16,
+    #[case] state: TargetState,
+    #[case] expected: &str,
+) {
+    let health_check = Some(Arc::new(CheckPolicy::new(Protocol::Tcp, port)));
+    let mut federation = accepting(TWO, vec![file_policy(Policy { health_check, ..policy() })]);
+    federation.fail(&[]);
+    federation.lose_api_server("a");
+    federation.set_targets("10.0.0.1", &state);
+    federation.wait_until(159);
+    assert_eq!(federation.content(""), "A 1 2");
+    federation.wait_until(160);
+    assert_eq!(federation.content(""), expected);
 }
 
 #[rstest]

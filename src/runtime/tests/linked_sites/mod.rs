@@ -14,6 +14,7 @@
 //! `mcdns status`. Each server stores a *copy* of every site's report.
 
 mod configuration;
+mod default_check;
 mod deleted_crds;
 mod failback;
 mod local_cordons;

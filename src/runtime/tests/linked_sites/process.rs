@@ -82,6 +82,7 @@ impl Process {
             engine: mcdns_engine::Setup {
                 discovery: domain.map_or_default(|name| discovery(name, sources)),
                 views: views::settings(world.has_views),
+                traffic: mcdns_engine::TrafficOptions { has_default_check: true, ..Default::default() },
                 ..mcdns_engine::Setup::default()
             },
             site: SiteOptions { name: SITES[site].into(), role: role(site), join, copies, ..SiteOptions::default() },
@@ -122,7 +123,9 @@ impl Process {
     /// Delivers what the watches and the probes find, and gives the process its role.
     pub(super) fn read(&mut self, world: &World, leads: bool) {
         if self.watch(world) {
+            let site = self.site;
             self.server.probe(|probe| world.passes(probe));
+            self.server.run_default_check(|member| world.accepts(site, member));
             self.server.set_role(leads, true);
         }
     }

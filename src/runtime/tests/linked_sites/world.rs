@@ -32,7 +32,7 @@ pub(super) const SITES: [&str; 4] = ["ohio", "paris", "tokyo", "factory"];
 /// The index of the agent. All lower indices are servers.
 pub(super) const AGENT: usize = 3;
 /// The only port at which health checks pass.
-pub(super) const PORT: u16 = 80;
+pub(super) const PORT: u16 = 8080;
 /// The namespace and name of the Services that are published through ServiceDNSRecords; see [`World::has_records`].
 pub(super) const RECORDS: [(&str, &str); 2] = [("shop", "api"), ("blog", "news")];
 
@@ -99,6 +99,7 @@ impl Host {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct World {
     pub(super) values: [Values; 4],
     pub(super) hosts: [Host; 4],
@@ -135,6 +136,10 @@ pub(super) struct World {
     pub(super) refusing: BTreeSet<IpAddr>,
     /// A running site whose backends fail their health checks.
     pub(super) failing: Option<usize>,
+    /// Whether the Services have port 443, so that the default check applies.
+    pub(super) has_web_ports: bool,
+    /// The sites whose load balancers are down, although their Pods answer from inside the cluster.
+    pub(super) dead_load_balancers: BTreeSet<usize>,
     /// A site whose tokens have expired, in both directions.
     pub(super) expired: Option<usize>,
     counter: u64,
@@ -262,6 +267,13 @@ impl World {
         addresses.find(|address| *exporter.exports[0].1.addresses == load_balancer(*address, self.has_views))
     }
 
+    /// Whether a server's connections reach the load balancers of a member.
+    pub(super) fn accepts(&self, server: usize, member: &str) -> bool {
+        let site = SITES.iter().position(|name| *name == member).unwrap();
+        let is_cut = self.partitions.contains(&(server, site)) || self.partitions.contains(&(site, server));
+        !self.lost.contains(&site) && !self.dead_load_balancers.contains(&site) && !is_cut
+    }
+
     /// Whether a probe passes. Former addresses do, so that health checks cannot mask an outdated report.
     pub(super) fn passes(&self, probe: &Probe) -> bool {
         let fails = |site| self.lost.contains(&site) || self.failing == Some(site);
@@ -297,6 +309,11 @@ impl World {
         all.push(Observation::new(ObjectKey::observed_member(&member), Resource::Member));
         for name in ["web", SITES[site]].into_iter().filter(|_| !self.simulates_teams) {
             all.extend(service(SITES[site], "shop", name, load_balancer(self.address(site), self.has_views)));
+        }
+        for object in all.iter_mut().filter(|_| self.has_web_ports).filter_map(|one| one.object.as_mut()) {
+            if let Resource::Service(service) = &mut Arc::make_mut(object).resource {
+                Arc::make_mut(service).ports = Some([443].into());
+            }
         }
         if self.deleted_services.contains(&site) {
             all.retain(|one| !one.key.kind.is_discovered() || *one.key.name != *"web");

@@ -122,7 +122,7 @@ impl World {
         };
         let tiers = vec![Tier { clusters: vec![MEMBERS[PRIMARY].into()], ..Tier::default() }];
         let spec = Policy {
-            health_check: Some(Arc::new(CheckPolicy::new(Protocol::Tcp, 80))),
+            health_check: Some(Arc::new(CheckPolicy::new(Protocol::Tcp, 8080))),
             failover: FailoverPolicy { tiers, ..FailoverPolicy::default() },
             ..Policy::default()
         };

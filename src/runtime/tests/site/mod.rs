@@ -14,7 +14,7 @@ use mcdns_model::{
     Timestamp,
     discovery::{DiscoveryOptions, SourceKind},
     site::{Statement, StatementKey},
-    traffic::{AddressVerdict, Probe, ProbeFlags, ProbeResult},
+    traffic::{AddressVerdict, CheckTarget, Probe, ProbeFlags, ProbeResult, TargetState, Watch},
 };
 use mcdns_runtime::{
     Change, ChangedItems, Commit, HoldsExchange, InitialSync, Input, OpenState, Role, Setup, SourceEvent, SourceId,
@@ -86,6 +86,8 @@ pub(crate) struct Server {
     own_reader: Reader,
     /// The readers of the other sites' reports.
     readers: BTreeMap<&'static str, Reader>,
+    /// What its default check has found.
+    target_states: BTreeMap<CheckTarget, TargetState>,
     planner: Option<Planner>,
     changed: ChangedItems,
     exchange: HoldsExchange,
@@ -108,6 +110,7 @@ impl Server {
             responder: RefCell::default(),
             own_reader,
             readers: BTreeMap::new(),
+            target_states: BTreeMap::new(),
             planner: None,
             changed: ChangedItems::default(),
             exchange: HoldsExchange::default(),
@@ -148,6 +151,29 @@ impl Server {
         if role != self.state.role() {
             self.reset_writer();
             self.process(Input::Role(role));
+        }
+    }
+
+    /// Runs the default check on the members, and delivers the states that have changed. A target that has never accepted a
+    /// connection has none.
+    pub(crate) fn run_default_check(&mut self, accepts: impl Fn(&str) -> bool) {
+        let mut states = Vec::new();
+        let mut known = BTreeMap::new();
+        for (target, watch) in self.state.engine().traffic().watched_targets() {
+            let before = self.target_states.get(&target);
+            let state = match watch {
+                Watch::Skip => continue,
+                Watch::Ask if accepts(&target.member) => TargetState::Answering,
+                _ if accepts(&target.member) => TargetState::Accepting,
+                _ if before.is_some() => TargetState::Stopped("timed out".into()),
+                _ => continue,
+            };
+            states.extend((before != Some(&state)).then(|| (target.clone(), state.clone())));
+            known.insert(target, state);
+        }
+        self.target_states = known;
+        if !states.is_empty() {
+            self.send_from("probes", vec![Change::Targets(states)]);
         }
     }
 

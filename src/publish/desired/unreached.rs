@@ -1,0 +1,59 @@
+//! Leaves it to a provider to judge what it fails over by itself.
+//!
+//! That mcdns cannot reach a cluster or a load balancer says little about the clients. If mcdns deleted the record set, the
+//! provider could not fail over to it either. So the set stays wherever the provider checks it.
+
+use std::sync::Arc;
+
+use mcdns_dns::{OwnerName, RecordType};
+use mcdns_model::traffic::Protocol;
+use mcdns_plan::{Content, Group, RecordSet, active_targets, type_family};
+
+use super::Inputs;
+use crate::{Publisher, RoutedName, records::published_rdata};
+
+/// Replaces each name with its [form with the unreached pools](RoutedName::if_reached), if the provider has those already,
+/// and would fail over from them.
+pub(super) fn keep_unreached(inputs: Inputs<'_>, names: &mut [RoutedName]) {
+    for name in names {
+        let Some(if_reached) = name.if_reached.take() else { continue };
+        if is_left_to_provider(inputs, &if_reached, name) == Some(true) {
+            *name = Arc::unwrap_or_clone(if_reached);
+        }
+    }
+}
+
+fn is_left_to_provider(inputs: Inputs<'_>, if_reached: &RoutedName, without: &RoutedName) -> Option<bool> {
+    let Inputs { zone, current, with_health_checks, .. } = inputs;
+    let current = current.names.get(&without.wanted.owner)?;
+    let translate = |name: &RoutedName| {
+        let mut name = name.clone();
+        if let Some(policy) = name.policy.as_mut().map(Arc::make_mut) {
+            // A proxy accepts connections without a backend.
+            policy.check.take_if(|check| !with_health_checks || check.protocol == Protocol::Tcp);
+        }
+        Some(zone.publisher.translate(&name, Some(current)).ok()?.group)
+    };
+    let (with, without) = (translate(if_reached)?, translate(without)?);
+    let is_nested = |target: &[u8]| OwnerName::from_wire(target).is_ok_and(|name| name.is_below(&zone.apex));
+    let (known, remaining) = (published_rdata(current.group.sets()), published_rdata(without.sets()));
+    let targets = published_rdata(with.sets());
+    let mut unreached = targets.iter().filter(|target| !remaining.contains(*target) && !is_nested(target)).peekable();
+    let are_published = unreached.peek().is_some() && unreached.all(|target| known.contains(target));
+    Some(are_published && fails_over(&*zone.publisher, &zone.apex, Some(&with), Some(&without)))
+}
+
+/// Whether the provider fails a name over by itself: it monitors every target that `before` has and `after` lacks, and
+/// another target of the same type remains. Each group has the provider's record sets for the name.
+pub fn fails_over(publisher: &dyn Publisher, apex: &OwnerName, before: Option<&Group>, after: Option<&Group>) -> bool {
+    let (Some(before), Some(remaining)) = (before, after.map(active_targets)) else { return false };
+    // An alias within the zone leads to other sets of the group.
+    let is_nested = |set: &RecordSet| matches!(&set.content, Content::Alias(name) if name.is_below(apex));
+    let sets = before.sets().iter().filter(|set| type_family(set.record_type) == RecordType::A && !is_nested(set));
+    let (kept, lost): (Vec<_>, Vec<_>) = sets.clone().partition(|set| match &set.content {
+        Content::Alias(host) => remaining.contains(host.as_wire()),
+        Content::Data(data) => data.iter().all(|one| remaining.contains(&**one)),
+    });
+    sets.into_iter().any(|set| publisher.monitors(set))
+        && lost.iter().all(|set| publisher.monitors(set) && kept.iter().any(|one| one.record_type == set.record_type))
+}
