@@ -85,7 +85,7 @@ pub struct PoolDecision {
 /// Why a pool that nobody has taken out cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outage {
-    /// This server cannot reach its cluster, and nothing says that it is down.
+    /// This server cannot reach its cluster or its load balancer, and nothing else says that it is down.
     Unreachable,
     /// It is down.
     Down,
@@ -464,7 +464,9 @@ impl FamilyDecision {
                 continue;
             }
             decided.outage = decided.class.map(|class| match class {
-                Class::Unreadable if !pool.backends.are_down() => Outage::Unreachable,
+                _ if pool.backends.are_down() => Outage::Down,
+                Class::Unreadable => Outage::Unreachable,
+                _ if pool.fails_default_check() => Outage::Unreachable,
                 _ => Outage::Down,
             });
         }

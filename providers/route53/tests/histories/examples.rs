@@ -365,6 +365,13 @@ async fn mcdns_removes_a_stopped_load_balancer_that_route_53_does_not_check(
 }
 
 #[tokio::test]
+async fn the_last_standby_stays_while_only_the_default_check_fails() {
+    let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0)]).await;
+    world.pass(Event::Stopped(1, Some(Stop::Blocked))).await;
+    assert_eq!(world.sets(), "A:a=100 A:b=0");
+}
+
+#[tokio::test]
 async fn a_standby_that_is_down_leaves_if_route_53_cannot_check_it_or_another_is_healthy() {
     let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0), Routing::Weight(0)]).await;
     world.pass(Event::Unreachable(1, true)).await;

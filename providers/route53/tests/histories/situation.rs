@@ -142,7 +142,7 @@ impl Situation<'_> {
     }
 
     /// Returns the standbys of the object in a cluster of which Route 53 must have one: "one keeps its sets if Route 53
-    /// checks them, or if mcdns merely cannot reach its cluster. A cordon or a drain still removes them".
+    /// checks them, or if mcdns merely cannot reach it. A cordon or a drain still removes them".
     pub(super) fn standbys_of(&self, primary: usize) -> Vec<(usize, &Object)> {
         if self.name.objects[primary].is_none_or(|object| self.ranks_last(primary, &object))
             || !self.has_failover_sets()
