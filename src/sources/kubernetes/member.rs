@@ -284,7 +284,11 @@ impl Member {
         let is_ready = |condition: &Condition| condition.status == ConditionStatus::True;
         let written = fact.ready.as_ref().map(is_ready);
         let agrees = conditions.as_ref().map(|(ready, _)| written == Some(is_ready(ready)));
-        let is_status_current = self.status_writes.review(agrees, Instant::now().into_std());
+        let is_renewed = self.status_writes.review(agrees, Instant::now().into_std());
+        // A busy leader renews statuses late. If that changed the entry, the engine would review every record each time.
+        let is_repeated =
+            conditions.as_ref().zip(fact.ready.as_ref()).is_some_and(|((own, _), written)| repeats(own, written));
+        let is_status_current = is_renewed || is_repeated;
         let failure = self.probe_failure();
         fact.probed = conditions.map(|(ready, offline)| Probed { ready, offline, failure, is_status_current });
         fact.identity.clone_from(&self.identity);
@@ -362,4 +366,10 @@ impl Member {
     pub(super) fn is_settled(&self) -> bool {
         self.client_error().is_some() || (self.cluster.is_settled() && self.monitor.outcome().is_some())
     }
+}
+
+/// Whether a probed condition says nothing that the written one does not. A written time has whole seconds.
+fn repeats(probed: &Condition, written: &Condition) -> bool {
+    (probed.status, &probed.reason) == (written.status, &written.reason)
+        && probed.since < written.since.map(|since| since.plus_seconds(1))
 }

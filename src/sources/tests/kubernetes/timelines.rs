@@ -110,6 +110,24 @@ async fn a_written_status_counts_until_it_expires() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_status_that_expires_changes_no_entry_if_the_probes_say_the_same() {
+    let federation = federation();
+    let mut observer = federation.observe();
+    observer.until("the first readiness", |observer| readiness(observer).is_some()).await;
+    let mut object = cluster("us");
+    object["status"] = json!({"conditions": [{"type": "Ready", "status": "True", "reason": "ClusterReady",
+        "lastProbeTime": jiff::Timestamp::now().to_string(), "lastTransitionTime": jiff::Timestamp::now().to_string()}]});
+    federation.host.put(object);
+    let entry = |observer: &Observer| observer.engine.facts().cluster_state("us").expect("a member").fact().clone();
+    observer.until("the written status", |observer| entry(observer).ready.is_some()).await;
+    let written = entry(&observer);
+    let end = Instant::now() + Duration::from_secs(120);
+    while timeout_at(end, observer.next()).await.is_ok() {
+        assert_eq!(entry(&observer), written);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_late_write_does_not_override_the_probes() {
     let events = [(1, OWN_WRITE), (35, Event::Fail(Fault::Cut)), (90, OWN_WRITE)];
     follow(&federation(), &events, &[(READY, 0..=0), (WRITTEN, 1..=1), (READY, 31..=32), (UNREACHABLE, 56..=66)]).await;
