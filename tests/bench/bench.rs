@@ -103,6 +103,9 @@ enum Tool {
     /// Measure one row of `neighbours`, in Linux namespaces that have their own resolver.
     #[command(hide = true)]
     SilentLookups { program: PathBuf, divisor: usize },
+    /// Measure one run of the shape `default-check` of `members`, in a network namespace of its own.
+    #[command(hide = true)]
+    IdleMembers { program: PathBuf, members: u32 },
 }
 
 /// One benchmark.
@@ -205,6 +208,9 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
         }
         Some(Tool::SilentLookups { program, divisor }) => {
             return neighbours::lookups::measure(&program, divisor).map(|()| true);
+        }
+        Some(Tool::IdleMembers { program, members }) => {
+            return control::members::default_check::measure(&program, members).map(|()| true);
         }
         None => {}
     }

@@ -1,10 +1,12 @@
 //! One replica with hundreds of members, whose simulated API servers offer HTTP/2 and HTTP/1.1 over TLS.
 //!
 //! The shape `fleet` is a start, steady changes of readiness, a burst of them, and a restart with saved state. The shape
-//! `sizing` compares three starts, for the memory of a member and of unpublished Services.
+//! `sizing` compares three starts, for the memory of a member and of unpublished Services. The shape
+//! `default-check` compares a replica with and without that check.
 
 mod changes;
 mod collection;
+pub(crate) mod default_check;
 mod fleet;
 mod objects;
 
@@ -63,6 +65,7 @@ pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> 
     let cases = [
         Case { name: "fleet", size: 500, prepare, measure: |plan, rows| lifecycle(plan, rows) },
         Case { name: "sizing", size: 200, prepare, measure: |plan, rows| sizing(plan, rows) },
+        Case { name: "default-check", size: 500, prepare, measure: |plan, rows| default_check::compare(plan, rows) },
     ];
     cases::run_with_unit(setup, &cases, "members", report)
 }
