@@ -40,7 +40,7 @@ pub use inventories::Inventories;
 pub use objects::{
     ClusterFact, ClusterSelection, Condition, ConditionStatus, DomainFact, DomainRules, Endpoint, EndpointEntry,
     EndpointsFact, ForeignRrset, HostAddressesFact, IngressRecordFact, InvalidRule, LabelOperator, LabelRequirement,
-    LabelSelector, LoadBalancerItem, Locality, MemberFacts, NamespaceRule, NodeFact, PlacementFact, RESTORE_LABEL,
-    Restored, Routing, ServiceRecordFact, Unreadable, level_label,
+    LabelSelector, LoadBalancerItem, Locality, MemberFacts, NamespaceRule, NodeFact, PlacementFact, ProbeFailure,
+    Probed, RESTORE_LABEL, Restored, Routing, ServiceRecordFact, Unreadable, level_label,
 };
 pub use resource::{InventoryReport, Object, Observation, Resource, UNCOUNTED_BACKEND};

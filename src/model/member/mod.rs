@@ -24,7 +24,7 @@ pub use monitor::Monitor;
 pub use options::{CheckOutlook, HealthMode, HealthOptions, OVERDUE, SILENCE, Witness};
 pub use origin::{DataOrigin, Offer, Recency, choose};
 pub use phase::ClusterPhase;
-pub use probe::{ProbeFailure, ProbeOutcome, Probed, Verdict, VerdictCondition};
+pub use probe::{ProbeOutcome, Verdict, VerdictCondition};
 pub use reasons::{UnreadyReason, describe_reason, is_access_failure};
 pub use status_writes::StatusWrites;
 pub use together::{RecentChange, Sibling, phases_together};

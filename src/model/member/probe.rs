@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{Condition, Timestamp, check::Help};
+use crate::Timestamp;
 
 /// How a probe of `/readyz` (else `/healthz`) went.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,28 +19,6 @@ pub enum ProbeOutcome {
     NotReachable(String),
     /// It was not probed: the KubeFedCluster or its Secret is missing or wrong.
     Misconfigured(String),
-}
-
-/// What one replica's probes say about a member, after the thresholds.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Probed {
-    /// Condition `Ready`.
-    pub ready: Condition,
-    /// Condition `Offline`.
-    pub offline: Condition,
-    /// Why the probes fail.
-    pub failure: Option<ProbeFailure>,
-    /// See [`StatusWrites::review`](super::StatusWrites::review).
-    pub is_status_current: bool,
-}
-
-/// A failing probe of a cluster's API server, in words for an operator.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProbeFailure {
-    /// What has happened, in a sentence that names the cluster.
-    pub message: Arc<str>,
-    /// What to do.
-    pub help: Arc<Help>,
 }
 
 /// The conditions and the locality of a member. If mcdns maintains the status of the KubeFedCluster, the leader writes

@@ -6,6 +6,7 @@
 mod domain_rules;
 mod locality;
 mod placement;
+mod probed;
 mod restored;
 mod routing;
 
@@ -17,12 +18,12 @@ pub use self::{
     domain_rules::{DomainRules, InvalidRule, NamespaceRule},
     locality::{Locality, MemberFacts, level_label},
     placement::ClusterSelection,
+    probed::{ProbeFailure, Probed},
     restored::{RESTORE_LABEL, Restored},
     routing::{EndpointEntry, Routing},
 };
 use crate::{
     ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, collections::SortedMap,
-    member::Probed,
 };
 
 /// Domain (`multiclusterdns.kubefed.io/v1alpha1`), as written.

@@ -7,11 +7,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use mcdns_model::{
     ClusterFact, ClusterName, Condition, ConditionStatus, Inventory, Locality, MemberFacts, NodeFact, Object,
-    ObjectKey, Observation, Resource, ResourceKind, Scope, Timestamp, Unreadable,
+    ObjectKey, Observation, ProbeFailure, Probed, Resource, ResourceKind, Scope, Timestamp, Unreadable,
     check::Help,
     collections::SortedMap,
     command, help,
-    member::{HealthOptions, Monitor, ProbeFailure, ProbeOutcome, Probed, StatusWrites, Verdict, VerdictCondition},
+    member::{HealthOptions, Monitor, ProbeOutcome, StatusWrites, Verdict, VerdictCondition},
 };
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 

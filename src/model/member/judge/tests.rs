@@ -1,7 +1,7 @@
 use ConditionStatus::{False, True, Unknown};
 
 use super::{ClusterPhase::*, *};
-use crate::{Inventory, member::Probed};
+use crate::{Inventory, Probed};
 
 const DAY: i64 = 86_400;
 
