@@ -118,12 +118,8 @@ impl ReportWriter {
 
 impl Subscriber for ReportWriter {
     fn commit(&mut self, commit: &Commit, state: &State) {
-        // Start writing only if discovery is enabled, the site is linked, or a report already exists.
         if !*self.is_needed.borrow() {
-            let roster = &state.sites().roster;
-            if !state.has_read_links()
-                || state.lists().is_empty() && state.report_sequence() == 0 && !roster.is_linked()
-            {
+            if !state.has_read_links() || !needs_report(state) {
                 return;
             }
             self.is_needed.send_replace(true);
@@ -267,6 +263,14 @@ impl Writer {
         }
         self.store.write(&[(name, spec)]).await
     }
+}
+
+/// Whether discovery is enabled, a report already exists, the site is linked, or a new Pod must learn of a stopped target.
+fn needs_report(state: &State) -> bool {
+    !state.lists().is_empty()
+        || state.report_sequence() > 0
+        || state.sites().roster.is_linked()
+        || state.engine().facts().has_stopped_targets()
 }
 
 fn is_reporting(state: &State) -> bool {

@@ -99,6 +99,11 @@ impl Facts {
         !self.model.reported.clusters.is_empty()
     }
 
+    /// Whether the default check has found a target stopped.
+    pub fn has_stopped_targets(&self) -> bool {
+        self.clusters.states.values().any(|state| !state.found_targets.is_empty())
+    }
+
     /// Returns the Domain in which discovered Services get their global, region and availability-zone names; empty if
     /// there is none.
     pub fn discovery_domain(&self) -> &Arc<str> {
