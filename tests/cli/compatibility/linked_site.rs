@@ -35,8 +35,7 @@ pub(super) fn assert_objects_suffice_and(release: &str, check: fn(&Program, &Api
     let policies = objects.iter().filter(|object| object["kind"] == "TrafficPolicy");
     let names = policies.map(|policy| policy["metadata"]["name"].as_str().expect("a name"));
     let stamps = || names.clone().map(|name| (name, stamp(name))).collect::<Vec<_>>();
-    let sequence = || host.object("sitereports", SYSTEM, "mcdns").expect("an index")["spec"]["sequence"].as_u64();
-    let (saved_stamps, saved_sequence) = (stamps(), sequence());
+    let (saved_stamps, saved_sequence) = (stamps(), report_sequence(&host));
 
     let program = fixture.start();
     until(&program, "the replica is ready", || program.page("/readyz").0 == 200);
@@ -45,10 +44,14 @@ pub(super) fn assert_objects_suffice_and(release: &str, check: fn(&Program, &Api
         "metadata": {"name": "unused", "namespace": "shop"},
         "spec": {"targetRefs": [{"kind": "Service", "name": "unused"}]}}));
     until(&program, "it takes the leader lease and stamps the new policy", || stamp("unused").is_string());
-    until(&program, "it continues the report", || sequence() > saved_sequence);
+    until(&program, "it continues the report", || report_sequence(&host) > saved_sequence);
     fixture.assert_answers(&program);
     assert_eq!(stamps(), saved_stamps);
     check(&program, &host);
+}
+
+pub(super) fn report_sequence(host: &ApiServer) -> Option<u64> {
+    host.object("sitereports", SYSTEM, "mcdns").expect("an index")["spec"]["sequence"].as_u64()
 }
 
 /// Puts the saved objects into the host, and returns them.

@@ -3,7 +3,6 @@
 use std::fs;
 
 use mcdns_engine::Memory;
-use mcdns_model::hold::PublisherHolds;
 use serde_json::{Value, json};
 use support::{
     api_server::{ApiServer, Fault},
@@ -12,7 +11,7 @@ use support::{
 use tokio::runtime::Runtime;
 
 use super::{
-    linked_site::{assert_objects_suffice_and, assert_state_suffices, restore_objects, site, until},
+    linked_site::{assert_objects_suffice_and, assert_state_suffices, report_sequence, restore_objects, site, until},
     saved::{SavedRelease, assert_contains, assert_reads_fields},
 };
 use crate::program::{Program, run, until_equal};
@@ -52,11 +51,11 @@ fn the_timeline_and_the_outage_of_a_member_are_restored() {
     }
 }
 
-/// With its state, the replica cannot read Ohio, and so has no deletions to hold.
 #[test]
-fn the_state_has_the_hold_of_a_publisher() {
-    let holds: PublisherHolds = serde_json::from_value(SavedRelease::new(RELEASE).last_note("publisherHolds")).unwrap();
-    assert!(holds.contains("webhook", &"example.com".parse().unwrap()));
+fn the_state_alone_keeps_the_hold_of_a_publisher() {
+    let (fixture, host, runtime) = site(RELEASE);
+    host.fail("mcdns-holds", Fault::Status(403));
+    assert_publisher_holds_until_release(&fixture, &host, &runtime);
 }
 
 #[test]
@@ -94,7 +93,12 @@ fn assert_outage_continues(program: &Program) {
 fn assert_publisher_holds_until_release(fixture: &SavedRelease, host: &ApiServer, runtime: &Runtime) {
     restore_objects(fixture, host);
     let provider = restore_provider(fixture, runtime);
+    // A leader that publishes before its first report takes its data for a backup's, and then plans no deletion.
+    provider.set_unavailable(true);
+    let saved_sequence = report_sequence(host);
     let program = fixture.start();
+    until(&program, "it continues the report", || report_sequence(host) > saved_sequence);
+    provider.set_unavailable(false);
     until(&program, "the publisher holds deletions", || program.api("GET holds") != json!([]));
     let hold = json!({"checksum": CHECKSUM, "kind": "publisher", "objects": HELD_NAMES});
     assert_contains(&program.api("GET holds"), &json!([hold]), "holds");
