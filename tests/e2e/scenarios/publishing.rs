@@ -183,7 +183,7 @@ fn a_discovered_host_has_a_dnsendpoint_a_policy_and_a_drain() {
         ("drain c1 --dry-run", true, &["1 name would move"]),
         ("drain c1 --record HTTPRoute/test/web", false, &["matches no record"]),
         (&unreported("explain www.example.com"), true, &["is a name of Ingress test/web", "A NOERROR", ONE, "--admin"]),
-        (&unreported("records"), true, &["www.example.com. 30 IN A 192.0.2.1", "does not read members"]),
+        (&unreported("records"), true, &["www.example.com. 60 IN A 192.0.2.1", "does not read members"]),
         (&unreported("simulate --fail-cluster c1"), false, &["leaves out 1 discovered workload"]),
         (&unreported("drain c1 --dry-run"), false, &["leaves out 1 discovered workload"]),
         (&unreported("drain elsewhere"), true, &["no KubeFedCluster elsewhere", "created drain"]),

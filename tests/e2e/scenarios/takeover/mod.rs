@@ -59,18 +59,22 @@ fn clients_get_the_same_after_a_takeover_and_after_the_way_back() {
     until_no_other_warning(&mcdns);
 
     fail_pods(&zone, &clusters[1], &edited);
-    let run = |line| programs::output(&mut traffic::command(&world, &mcdns, line));
-    run("drain c1 --over 1s");
+    let run = |world: &World, mcdns: &Mcdns, line| programs::output(&mut traffic::command(world, mcdns, line));
+    run(&world, &mcdns, "drain c1 --over 1s");
     zone.until_sets("the drain", &without(&edited, "ohio"));
-    run("undrain c1");
+    run(&world, &mcdns, "undrain c1");
     zone.until_sets("the end of the drain", &edited);
 
     mcdns.reload(&short_grace());
     world.member(1).suspend();
-    zone.until_sets("the loss of Ohio", &without(&edited, "ohio"));
+    // Route 53 checks all other sets of Ohio by itself.
+    zone.until_sets("the loss of Ohio", &without(&edited, "ohio-blue"));
     mcdns.until_data(&SHOP.host("failover"), &[&SHOP.address("tokyo", "failover")]);
+    run(&world, &mcdns, "cordon c1");
+    zone.until_sets("the cordon", &without(&edited, "ohio"));
     mcdns.reload(&json!({"sources": {"kubernetes": {"health": {"grace": "60s"}}}}));
     world.member(1).revive();
+    run(&world, &mcdns, "uncordon c1");
     zone.until_sets("the return of Ohio", &edited);
 
     mcdns.stop();
@@ -158,8 +162,9 @@ pub(crate) fn take_over_with_linked_sites(older: Option<(&str, &Path)>) {
     // Tokyo knows Ohio's objects only from their last report.
     sites["tokyo"].mcdns.reload(&short_grace());
     sites["ohio"].kill();
-    zone.until_sets("the loss of Ohio", &without(&original, "ohio"));
     sites["tokyo"].mcdns.until_data(&SHOP.host("standby"), &[&SHOP.address("tokyo", "standby")]);
+    sites.run("cordon ohio --context tokyo");
+    zone.until_sets("the loss of Ohio", &without(&original, "ohio"));
 }
 
 #[test]
