@@ -137,6 +137,21 @@ fn nothing_stops_in(#[case] reply: Reply, #[case] ticks: u64) {
     }
 }
 
+/// A load balancer keeps sending every second connection to a Pod that is gone, and at times finds no Pod for two seconds.
+#[rstest]
+fn a_rolling_update_of_a_proxy_stops_nothing(#[values(Reply::Drop, Reply::Refuse)] failure: Reply) {
+    for offset in 0..8 {
+        let mut network = Network::healthy(&[1, 1], offset);
+        let mut replies = [failure, Reply::Accept].into_iter().cycle();
+        for _ in 0..10 {
+            let half =
+                |target: &CheckTarget| if *target.member == *"m0" { replies.next().unwrap() } else { Reply::Accept };
+            assert_eq!(network.run(10 * SECOND, half), []);
+            assert_eq!(network.run(2 * SECOND, only("m0", failure)), []);
+        }
+    }
+}
+
 #[rstest]
 #[case(1, 1)]
 #[case(20, 2)]

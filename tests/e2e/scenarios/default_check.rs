@@ -11,9 +11,11 @@ use e2e::{
     until_equal, wait_for,
 };
 use serde_json::json;
+use support::process::Signal;
 
 use crate::{
     common::{GLOBAL, galactic},
+    replicas::holder,
     traffic::replica,
 };
 
@@ -64,6 +66,29 @@ fn a_dead_cluster_leaves_without_a_setting_and_a_live_one_stays() {
 }
 
 #[test]
+fn a_server_that_was_paused_blames_no_load_balancer() {
+    isolated(2, |_| {
+        let (world, [mut first, _second]) = with_load_balancers();
+        let start = || replica(&world).settings(&json!({"probes": {"defaultCheck": true}})).start();
+        let mut paused = start();
+        for address in [ONE, TWO] {
+            until_explained(&paused, &format!("{address}:80 accepts connections"));
+        }
+        let leader = wait_for("a leader", || holder(&world));
+        paused.signal(Signal::STOP);
+        let _successor = start();
+        until_equal("its Lease has expired", &true, || holder(&world).is_ok_and(|now| now != leader));
+        paused.signal(Signal::CONT);
+
+        // A false alarm would come before this true one.
+        first.stop();
+        paused.until_log_has(&format!("{ONE}:80 in c1 has stopped"));
+        paused.until_data(GLOBAL, &[TWO]);
+        assert!(!paused.log().contains(&format!("{TWO}:80 in c2 has stopped")), "{}", paused.log());
+    });
+}
+
+#[test]
 fn a_server_of_the_harness_sends_nothing_to_a_load_balancer() {
     isolated(2, |network| {
         let (world, [_first, second]) = with_load_balancers();
@@ -94,8 +119,13 @@ fn with_load_balancers() -> (World, [Backend; 2]) {
 
 #[track_caller]
 fn until_explained(server: &Mcdns, text: &str) {
+    until_name_explained(server, GLOBAL, text);
+}
+
+#[track_caller]
+pub(crate) fn until_name_explained(server: &Mcdns, name: &str, text: &str) {
     wait_for(text, || {
-        let (_, explanation) = server.page(&format!("/api/v1/explain?name={GLOBAL}"))?;
+        let (_, explanation) = server.page(&format!("/api/v1/explain?name={name}"))?;
         if explanation.contains(text) { Ok(()) } else { Err(explanation) }
     });
 }

@@ -3,9 +3,12 @@
 use std::{fs, net::SocketAddr, path::Path};
 
 use e2e::{
+    Asker,
     api::kinds,
+    backend::Backend,
     destinations::Destinations,
     dnssec,
+    network::{self, isolated},
     nsupdate::{self, Nsupdate},
     objects::traffic_policy,
     programs,
@@ -15,7 +18,7 @@ use e2e::{
 use serde_json::{Value, json};
 
 use super::ask_if_serving;
-use crate::site_proofs::monitor::Monitor;
+use crate::{default_check::until_name_explained, site_proofs::monitor::Monitor};
 
 const APEX: &str = "example.com";
 const DATABASE: &str = "db.shop.galactic.svc.example.com";
@@ -118,6 +121,42 @@ fn a_site_of_the_other_version_follows_the_pin_of_a_person() {
     for site in sites.servers() {
         site.mcdns.until_data(DATABASE, &[&primary]);
     }
+}
+
+#[test]
+fn the_default_check_moves_nothing_until_both_sites_are_upgraded() {
+    let (old, new) = (programs::other_version(), programs::mcdns());
+    isolated(2, |network| {
+        let (mut sites, [ohio, tokyo]) = install_database(&old);
+        let mut backends = [1, 2].map(|region| Backend::start((network::load_balancer(region, 1), 80).into()));
+        let upgrade = |site: &mut Site| {
+            site.mcdns.configure(&json!({"probes": {"defaultCheck": true}, "allowLoopbackTargets": true}));
+            replace(site, &new);
+        };
+        for site in sites.servers() {
+            site.mcdns.until_data(DATABASE, &[&ohio, &tokyo]);
+        }
+
+        network.drop_packets(&[format!("ip daddr {{ {ohio}, {tokyo} }}")]);
+        upgrade(&mut sites["ohio"]);
+        let servers: Vec<_> = sites.servers().map(|site| site.mcdns.server).collect();
+        let asker = Asker::start(&servers, &[(DATABASE, &[&[&ohio, &tokyo]])]);
+        for (source, reader) in [("ohio", "tokyo"), ("tokyo", "ohio")] {
+            let address = sites[source].address(2);
+            sites[source].deploy(&format!("shop/{source}"), &address);
+            sites[reader].mcdns.until_data(&service_name(&sites[source]), &[&address]);
+        }
+        asker.finish(1);
+        assert_eq!(network.dropped(), 0);
+
+        network.heal();
+        upgrade(&mut sites["tokyo"]);
+        until_name_explained(&sites["ohio"].mcdns, DATABASE, &format!("{tokyo}:80 accepts connections"));
+        backends[1].stop();
+        for site in sites.servers() {
+            site.mcdns.until_data(DATABASE, &[&ohio]);
+        }
+    });
 }
 
 /// Links two sites that both run `shop/db`. Also returns the addresses of the primary in Ohio and the standby in Tokyo.
