@@ -8,14 +8,14 @@ use std::{
 use clap::{Args, ValueEnum};
 
 use crate::{
-    instructions,
+    instructions, node,
     process::{cargo, command, run, search_path, target},
 };
 
 /// What to measure, and how.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Benchmarks {
-    /// What to measure; everything when nothing is named.
+    /// What to measure; everything except `outages` when nothing is named.
     #[arg(value_enum, value_name = "NAME")]
     names: Vec<Benchmark>,
     /// Rounds of the comparison with other name servers; the median counts.
@@ -79,6 +79,8 @@ pub(crate) enum Benchmark {
     Sites,
     /// How soon a lost member with `mcdns.io/check` leaves the answers.
     MemberChecks,
+    /// How soon the answers and the clients leave a failed cluster, with the chart on real nodes. Needs root.
+    Outages,
     /// Memory, connections, health and the delay of changes with 500 members.
     Members,
     /// A small team's failover beside a large, busy or broken namespace.
@@ -134,6 +136,10 @@ pub(crate) fn measure(workspace_root: &Path, options: &Benchmarks) -> anyhow::Re
     bench.args(options.arguments()).env("PATH", env::join_paths(directories)?);
     if options.beside_release {
         bench.arg("--beside").arg(tools::LAST_RELEASE.provide_optimised()?);
+    }
+    if options.names.contains(&Benchmark::Outages) {
+        let mcdns = options.mcdns.clone().unwrap_or_else(|| program.with_file_name("mcdns"));
+        bench.env("MCDNS_E2E_NODE_ARTIFACTS", node::prepare_current(workspace_root, &mcdns)?);
     }
     if with_servers {
         bench.arg(format!("--instructions={:.0}", instructions::measure(workspace_root)?));

@@ -17,16 +17,21 @@ use crate::{
 /// `previous.tar` and `previous-chart.tgz` are the image and Helm chart that upgrade tests start from. They belong to
 /// the binary `previous`, which defaults to the last release.
 pub(crate) fn prepare(workspace_root: &Path, previous: Option<PathBuf>) -> Result<PathBuf> {
-    tools::node::provide(workspace_root)?;
     tools::COREDNS.provide()?;
     let previous = previous.map_or_else(|| tools::LAST_RELEASE.provide(), |file| Ok(file.canonicalize()?))?;
-    let target = PathBuf::from(target(workspace_root)?);
-    let directory = target.join("node");
-    fs::create_dir_all(&directory)?;
-    write_image(workspace_root, &target.join("debug/mcdns"), &directory.join("current.tar"))?;
+    let directory = prepare_current(workspace_root, &Path::new(&target(workspace_root)?).join("debug/mcdns"))?;
     let commit = write_image(workspace_root, &previous, &directory.join("previous.tar"))?;
     let archive = ["archive", "--prefix=mcdns/", &format!("{commit}:deploy/chart"), "--output"];
     run(command(workspace_root, "git", &archive).arg(directory.join("previous-chart.tgz")))?;
+    Ok(directory)
+}
+
+/// Installs the programs of a node, writes the image of `program` as `current.tar`, and returns its directory.
+pub(crate) fn prepare_current(workspace_root: &Path, program: &Path) -> Result<PathBuf> {
+    tools::node::provide(workspace_root)?;
+    let directory = Path::new(&target(workspace_root)?).join("node");
+    fs::create_dir_all(&directory)?;
+    write_image(workspace_root, program, &directory.join("current.tar"))?;
     Ok(directory)
 }
 

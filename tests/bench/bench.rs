@@ -2,7 +2,7 @@
 //!
 //! Absolute times do not carry over to other machines, so results are ratios wherever there is something to compare
 //! with. Every row shows the target next to the measured value. Progress goes to standard error, and the table to
-//! standard output. All traffic stays on the loopback interface.
+//! standard output. All traffic stays on the loopback interface, or in network namespaces of this program.
 //!
 //! `cargo xtask bench` builds and starts this program. The binaries that it measures are in the same directory.
 
@@ -45,7 +45,7 @@ static ALLOCATOR: Jemalloc = Jemalloc;
 #[derive(Debug, Parser)]
 #[command(name = "bench", version, args_conflicts_with_subcommands = true)]
 struct Arguments {
-    /// The benchmarks to run; the default is all of them.
+    /// The benchmarks to run; the default is all except `outages`.
     #[arg(value_enum, value_name = "NAME")]
     names: Vec<Benchmark>,
     /// The number of rounds in a comparison; the median is reported.
@@ -141,6 +141,8 @@ enum Benchmark {
     Sites,
     /// How soon a lost member with `mcdns.io/check` leaves the answers.
     MemberChecks,
+    /// How soon the answers and the clients leave a failed cluster, with the chart on real nodes. Needs root.
+    Outages,
     /// Memory, connections, health and the delay of changes with 500 members.
     Members,
     /// A small team's failover beside a large, busy or broken namespace.
@@ -231,7 +233,8 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
     };
     let mut report = Report::default();
     for benchmark in Benchmark::value_variants() {
-        if !arguments.names.is_empty() && !arguments.names.contains(benchmark) {
+        let is_default = arguments.names.is_empty() && *benchmark != Benchmark::Outages;
+        if !is_default && !arguments.names.contains(benchmark) {
             continue;
         }
         let name = benchmark.name();
@@ -259,6 +262,10 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
             }
             Benchmark::MemberChecks => {
                 control::member_checks::measure(&setup, &mut report);
+                Ok(())
+            }
+            Benchmark::Outages => {
+                control::outages::measure(&setup, &mut report);
                 Ok(())
             }
             Benchmark::Members => control::members::measure(&setup, &mut report),

@@ -35,11 +35,13 @@ impl Unbound {
     #[track_caller]
     fn start_with(zones: &[(&str, &[SocketAddr])], options: &str) -> Self {
         let (scratch, address) = (Scratch::new("unbound"), free_address());
+        // The clusters of `node` are the only servers that are not on loopback. Their router has no route out.
+        let source = if zones[0].1[0].ip().is_loopback() { "127.0.0.1" } else { "0.0.0.0" };
         let mut settings = format!(
             r#"server:
   interface: 127.0.0.1
   port: {port}
-  outgoing-interface: 127.0.0.1
+  outgoing-interface: {source}
   do-ip6: no
   do-not-query-localhost: no
   username: ""

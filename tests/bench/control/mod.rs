@@ -20,6 +20,7 @@ mod leader;
 pub(crate) mod member_checks;
 pub(crate) mod members;
 mod meter;
+pub(crate) mod outages;
 mod real;
 mod served;
 pub(crate) mod site_report;

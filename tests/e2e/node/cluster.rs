@@ -44,10 +44,20 @@ impl Cluster {
                 Some("storefront") => ("ingress/storefront", self.location.ingress),
                 _ => continue,
             };
-            let namespace = &object["metadata"]["namespace"];
-            let patch = json!({"status": {"loadBalancer": {"ingress": [{"ip": address}]}}});
-            self.terminal.run(&format!("kubectl -n {namespace} patch {resource} --subresource status -p '{patch}'"));
+            self.set_address(object["metadata"]["namespace"].as_str().expect("a namespace"), resource, address);
         }
+    }
+
+    /// Gives another Service a load balancer. Must be called in the router.
+    pub fn add_load_balancer(&self, namespace: &str, service: &str, address: &str) {
+        network::shell(&format!("ip route add {address} via {}", self.location.address()));
+        self.set_address(namespace, &format!("service/{service}"), address);
+    }
+
+    /// Runs a script as the node's root, which sees only the node's processes and network.
+    #[track_caller]
+    pub fn on_node(&self, script: &str) {
+        programs::output(&mut self.sandbox.shell(script));
     }
 
     /// Deploys CoreDNS as the cluster's DNS server, with an additional server block.
@@ -72,6 +82,11 @@ impl Cluster {
 
     pub(super) fn ctr(&self, arguments: &str) -> Command {
         self.sandbox.shell(&format!("ctr --namespace k8s.io {arguments}"))
+    }
+
+    fn set_address(&self, namespace: &str, resource: &str, address: &str) {
+        let patch = json!({"status": {"loadBalancer": {"ingress": [{"ip": address}]}}});
+        self.terminal.run(&format!("kubectl -n {namespace} patch {resource} --subresource status -p '{patch}'"));
     }
 
     fn connect(&self) {

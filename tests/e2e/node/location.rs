@@ -38,6 +38,15 @@ pub const TOKYO: Location = Location {
     region: "ap-northeast-1",
     number: 2,
 };
+/// A third cluster, in eu-west-1.
+pub const DUBLIN: Location = Location {
+    name: "dublin",
+    dns: "203.0.113.153",
+    web: "203.0.113.11",
+    ingress: "203.0.113.12",
+    region: "eu-west-1",
+    number: 3,
+};
 
 impl Location {
     pub(super) fn address(&self) -> String {

@@ -18,13 +18,16 @@ mod terminal;
 use std::{fmt::Display, fs::File, thread, time::Duration};
 
 pub use cluster::Cluster;
-pub use location::{Location, OHIO, TOKYO};
+pub use location::{DUBLIN, Location, OHIO, TOKYO};
 pub use terminal::Terminal;
 
 use crate::{network, programs, wait_for};
 
 /// Starts a cluster at each location, and calls `test` on a thread in their router.
-pub fn with_clusters<const N: usize>(locations: [Location; N], test: impl FnOnce([Cluster; N]) + Send) {
+pub fn with_clusters<const N: usize, T: Send>(
+    locations: [Location; N],
+    test: impl FnOnce([Cluster; N]) -> T + Send,
+) -> T {
     // Nothing can be installed from inside the router.
     let daemons = &tools::node::provide(&programs::repository()).expect("the programs of a node");
     for tool in [tools::KUBECTL, tools::HELM] {
@@ -38,8 +41,8 @@ pub fn with_clusters<const N: usize>(locations: [Location; N], test: impl FnOnce
         test(thread::scope(|scope| {
             let starting = locations.map(|location| scope.spawn(move || Cluster::start(location, daemons)));
             starting.map(|thread| thread.join().expect("a cluster"))
-        }));
-    });
+        }))
+    })
 }
 
 /// Like [`wait_for`], with longer pauses, for a probe that starts a program.
