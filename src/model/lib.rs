@@ -4,6 +4,7 @@
 pub mod bounded;
 pub mod check;
 pub mod collections;
+mod default_check;
 pub mod discovery;
 pub mod endpoint;
 pub mod export;

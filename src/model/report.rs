@@ -12,6 +12,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use ipnet::IpNet;
 
+pub use crate::member::ListState;
 use crate::{
     ClusterName, LoadBalancerItem, Object, ObjectKey, RecordId, Resource, ResourceKind, Scope, Timestamp,
     collections::{SortedMap, SortedSet},
@@ -45,17 +46,6 @@ pub enum UnknownList {
     One(ListId),
     /// All lists of the sites whose reports are missing.
     OtherSites,
-}
-
-/// How well a server knows a list.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ListState {
-    /// The list was read completely, and is being watched.
-    Current,
-    /// It was read completely, perhaps before a restart, but cannot be read now.
-    Stale,
-    /// It has never been read.
-    Unread,
 }
 
 /// The lists that one source reads.

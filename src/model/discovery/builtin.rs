@@ -17,7 +17,7 @@ use super::Annotations;
 use crate::{
     LoadBalancerItem, Timestamp,
     collections::{CollectBTree as _, SortedMap},
-    traffic::WebPorts,
+    default_check::WebPorts,
 };
 
 /// The labels with which controllers name the Gateway of a Service: that of GEP-1762, and that of Envoy Gateway.

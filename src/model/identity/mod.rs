@@ -23,12 +23,15 @@ pub use self::{
     kind_facts::{ReportField, RouteKind},
     record::{RecordId, RecordKind, Requester},
     reference::ObjectRef,
-    time::Timestamp,
+    time::{Timestamp, after},
     workload::{WorkloadKind, WorkloadRef},
 };
 
 /// The name of a cluster. Shared, because every member object carries it.
 pub type ClusterName = Arc<str>;
+
+/// The name of a site.
+pub type SiteName = Arc<str>;
 
 /// Where an object lives.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -34,10 +34,7 @@ mod tests;
 use std::time::Duration;
 
 use super::{CheckState, ClusterCheck, ClusterPhase, Conditions, Health, HealthOptions, RecentChange, UnreadyReason};
-use crate::{
-    ClusterFact, Condition, ConditionStatus, Timestamp,
-    traffic::{LoadBalancers, after},
-};
+use crate::{ClusterFact, Condition, ConditionStatus, Timestamp, default_check::LoadBalancers, identity::after};
 
 /// How long a passing check keeps the last known addresses of a cluster that is not Ready. It is also the default
 /// `maxStale` of a policy.

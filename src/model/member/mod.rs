@@ -22,7 +22,7 @@ pub(crate) use judge::DEFAULT_MAX_STALE;
 pub use judge::{Evidence, Judgement, SiteOutage};
 pub use monitor::Monitor;
 pub use options::{CheckOutlook, HealthMode, HealthOptions, OVERDUE, SILENCE, Witness};
-pub use origin::{DataOrigin, Offer, Recency, choose};
+pub use origin::{DataOrigin, ListState, Offer, Recency, choose};
 pub use phase::ClusterPhase;
 pub use probe::{ProbeOutcome, Verdict, VerdictCondition};
 pub use reasons::{UnreadyReason, describe_reason, is_access_failure};

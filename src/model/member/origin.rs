@@ -11,7 +11,18 @@
 
 use std::cmp::Reverse;
 
-use crate::{Timestamp, report::ListState, site::SiteName};
+use crate::{Timestamp, identity::SiteName};
+
+/// How well a server knows a list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ListState {
+    /// The list was read completely, and is being watched.
+    Current,
+    /// It was read completely, perhaps before a restart, but cannot be read now.
+    Stale,
+    /// It has never been read.
+    Unread,
+}
 
 /// Who has data about a member. Of equally good offers, the first in this order wins: it has the least delay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -23,7 +23,9 @@ pub use self::{
     routing::{EndpointEntry, Routing},
 };
 use crate::{
-    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp, collections::SortedMap,
+    ClusterName, Inventory, NamespacedName, ObjectKey, ResourceKind, Scope, Timestamp,
+    collections::SortedMap,
+    default_check::{FoundTargets, NO_CHECK},
 };
 
 /// Domain (`multiclusterdns.kubefed.io/v1alpha1`), as written.
@@ -86,13 +88,13 @@ pub struct ClusterFact {
     /// Only in a report: whether the site knows all its ServiceExports of ErieCanal or FSM, and its gateway.
     pub has_known_exports: bool,
     /// Only in a report: what the site's default check has found, while a target of the member is stopped.
-    pub found_targets: crate::traffic::FoundTargets,
+    pub found_targets: FoundTargets,
 }
 
 impl ClusterFact {
     /// Whether its annotation `mcdns.io/check` turns the default check off.
     pub fn is_unchecked(&self) -> bool {
-        self.check.as_deref() == Some(crate::traffic::NO_CHECK)
+        self.check.as_deref() == Some(NO_CHECK)
     }
 
     /// Returns the key of the object that lists the cluster with this name; `None` if that is a KubeFedCluster.

@@ -17,10 +17,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::identity::SiteName;
 use crate::{ClusterName, RecordId, Timestamp, collections::SortedMap, traffic::failback::FailbackReport};
-
-/// The name of a site.
-pub type SiteName = Arc<str>;
 
 /// The links in one host, including that of its own site.
 pub type Links = SortedMap<SiteName, Link>;

@@ -17,6 +17,8 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::default_check::{HTTP, HTTPS};
+
 /// Metadata services outside the link-local ranges: AWS, Google Cloud, Azure, Alibaba Cloud and Oracle Cloud.
 const METADATA: [IpAddr; 6] = [
     IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254)),
@@ -162,6 +164,23 @@ impl CheckPolicy {
             failure_threshold: 3,
             success_threshold: 2,
             retry_interval: None,
+        }
+    }
+
+    /// Whether a pass shows that the cluster lives. On the web ports, a proxy accepts connections without a backend. Databases
+    /// rely on a bare connection to other ports.
+    pub fn proves_life(&self) -> bool {
+        self.protocol != Protocol::Tcp || ![HTTP, HTTPS].contains(&self.port)
+    }
+
+    /// The timers and thresholds of the default check. Its retries span three seconds, which outlasts a short gap.
+    /// They are so many that heavy packet loss does not fail them all.
+    pub fn of_default_check() -> Self {
+        Self {
+            interval: Duration::from_secs(1),
+            retry_interval: Some(Duration::from_millis(250)),
+            failure_threshold: 13,
+            ..Self::new(Protocol::Tcp, HTTPS)
         }
     }
 

@@ -29,7 +29,6 @@ mod check_url;
 mod class;
 mod client_rules;
 mod decision;
-mod default_check;
 mod drain;
 pub mod failback;
 mod family;
@@ -42,6 +41,10 @@ mod state;
 mod tiers;
 mod view;
 
+pub use crate::default_check::{
+    CheckTarget, FoundTargets, HTTPS, LoadBalancers, NO_CHECK, TargetState, Watch, WebPorts,
+};
+pub use crate::identity::after;
 pub use added_field::AddedField;
 pub use answer::{AnswerPool, Selection, Stage, SteeredName};
 pub use check::{AddressVerdict, CheckPolicy, Probe, ProbeFlags, ProbeLimits, ProbeResult, Protocol, Vote};
@@ -49,7 +52,6 @@ pub use check_url::{CHECK_ANNOTATION, CheckUrl};
 pub use class::{Backends, BestCluster};
 pub use client_rules::{ClientMatch, ClientRule, ClientRules, NameAnswers, RuleAnswer, RuleAnswers, WhenDown};
 pub use decision::{Decider, Decision, DrainEffect, FamilyDecision, Outage, PoolDecision, Removal};
-pub use default_check::{CheckTarget, FoundTargets, HTTPS, LoadBalancers, NO_CHECK, TargetState, Watch, WebPorts};
 pub use drain::DrainFacts;
 pub use drain::{Confirmation, Drain, DrainPhase, DrainStatus};
 pub use family::Family;
@@ -64,12 +66,3 @@ pub use record_set::{PoolSet, SetPlace, pool_label};
 pub use state::{PoolState, Wording};
 pub use tiers::TierState;
 pub use view::HealthView;
-
-use std::time::Duration;
-
-use crate::Timestamp;
-
-/// Returns the time `duration` after `time`, saturating.
-pub fn after(time: Timestamp, duration: Duration) -> Timestamp {
-    Timestamp(time.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
-}

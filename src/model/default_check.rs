@@ -4,23 +4,22 @@
 //! a target has *stopped* if it has accepted connections, and no longer does. A proxy accepts them without a backend, so
 //! only the answer to a request proves that a Pod lives.
 //!
-//! The engine chooses the targets and applies their states. The prober finds those states.
+//! The engine chooses the targets and applies their states. The prober finds those states, with the timers of
+//! `CheckPolicy::of_default_check`.
 
 use std::{
     net::{IpAddr, SocketAddr},
     sync::Arc,
-    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
 
-use super::{CheckPolicy, Protocol};
 use crate::ClusterName;
 
-/// The value of [`CHECK_ANNOTATION`](super::CHECK_ANNOTATION) that turns the default check off for a member.
+/// The value of [`CHECK_ANNOTATION`](crate::traffic::CHECK_ANNOTATION) that turns the default check off for a member.
 pub const NO_CHECK: &str = "none";
 /// The port of HTTP.
-const HTTP: u16 = 80;
+pub(crate) const HTTP: u16 = 80;
 /// The port of HTTPS.
 pub const HTTPS: u16 = 443;
 
@@ -126,25 +125,6 @@ impl TargetState {
     /// Whether the target has stopped.
     pub fn is_stopped(&self) -> bool {
         matches!(self, Self::Stopped(_))
-    }
-}
-
-impl CheckPolicy {
-    /// Whether a pass shows that the cluster lives. On the web ports, a proxy accepts connections without a backend. Databases
-    /// rely on a bare connection to other ports.
-    pub fn proves_life(&self) -> bool {
-        self.protocol != Protocol::Tcp || ![HTTP, HTTPS].contains(&self.port)
-    }
-
-    /// The timers and thresholds of the default check. Its retries span three seconds, which outlasts a short gap.
-    /// They are so many that heavy packet loss does not fail them all.
-    pub fn of_default_check() -> Self {
-        Self {
-            interval: Duration::from_secs(1),
-            retry_interval: Some(Duration::from_millis(250)),
-            failure_threshold: 13,
-            ..Self::new(Protocol::Tcp, HTTPS)
-        }
     }
 }
 
