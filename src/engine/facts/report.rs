@@ -62,13 +62,14 @@ impl Facts {
         }
     }
 
-    /// Returns what the default check has found for each member, according to the site that reads it. For the own host
-    /// cluster, only the other servers can know that.
+    /// Returns what the default check has found for each member, according to the site that reads it, or to the
+    /// servers if that site cannot check it.
     pub(crate) fn reported_targets(&self) -> BTreeMap<ClusterName, FoundTargets> {
         let reported = &self.model.reported;
         let found = |name: &ClusterName, state: &ClusterState| {
-            if state.is_own_host() {
-                return reported.remote.host_targets.get(name);
+            let from_outside = reported.remote.host_targets.get(name);
+            if state.is_own_host() || from_outside.is_some() {
+                return from_outside;
             }
             let remote = reported.remote.clusters.get(name).map(|cluster| &cluster.object);
             let Resource::Cluster(fact) = &remote.or_else(|| reported.clusters.get(name))?.resource else {

@@ -35,7 +35,7 @@ pub struct Remote {
     pub servers: SiteServers,
     /// The entries that have disappeared from reports, and whose removal is held.
     pub holds: Vec<RemoteHold>,
-    /// What other servers have found with the default check in host clusters, while a target there is stopped.
+    /// What the servers' default checks have found in host clusters and at agents, while a target there is stopped.
     pub host_targets: SortedMap<ClusterName, FoundTargets>,
     /// What each other server remembers about names.
     pub names: Vec<NameMemory>,

@@ -158,7 +158,7 @@ pub struct SiteHeader {
     /// The tiers that its leader serves; `None` if it does not report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tiers: Option<ServedTiers>,
-    /// What its default check has found in the host clusters of the other servers, which cannot check those themselves.
+    /// What its default check has found in the clusters that their own sites cannot check.
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     pub host_targets: SortedMap<ClusterName, crate::traffic::FoundTargets>,
     /// Its leader is not ready yet.

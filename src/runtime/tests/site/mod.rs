@@ -7,7 +7,13 @@
 mod objects;
 mod outputs;
 
-use std::{cell::RefCell, collections::BTreeMap, mem::take, sync::Arc, time::Duration};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+    sync::Arc,
+    time::Duration,
+};
 
 use mcdns_engine::SharedHolds;
 use mcdns_model::{
@@ -155,8 +161,10 @@ impl Server {
     }
 
     /// Runs the default check on the members, and delivers the states that have changed. A target that has never accepted a
-    /// connection has none.
+    /// connection has none. A server that loses everyone blames itself.
     pub(crate) fn run_default_check(&mut self, accepts: impl Fn(&str) -> bool) {
+        let reached: BTreeSet<_> = self.target_states.keys().map(|target| &target.member).collect();
+        let is_cut_off = reached.len() > 1 && !reached.iter().any(|member| accepts(member));
         let mut states = Vec::new();
         let mut known = BTreeMap::new();
         for (target, watch) in self.state.engine().traffic().watched_targets() {
@@ -165,6 +173,7 @@ impl Server {
                 Watch::Skip => continue,
                 Watch::Ask if accepts(&target.member) => TargetState::Answering,
                 _ if accepts(&target.member) => TargetState::Accepting,
+                _ if is_cut_off && let Some(before) = before => before.clone(),
                 _ if before.is_some() => TargetState::Stopped("timed out".into()),
                 _ => continue,
             };
