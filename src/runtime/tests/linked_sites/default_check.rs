@@ -143,10 +143,15 @@ impl History {
     fn apply(&mut self, event: Event) {
         match event {
             Event::Toggle(site, _) if self.outages.contains_key(&site) => {
-                if self.outages.remove(&site) == Some(Outage::Region) {
+                let outage = self.outages.remove(&site);
+                self.update_world();
+                if outage == Some(Outage::Region) {
                     self.sites.start(site, false);
                 }
-                self.update_world();
+                // Until its probes have failed, a reconnected server reports that a dead load balancer accepts connections.
+                if outage == Some(Outage::Network) && !self.sites.world.dead_load_balancers.is_empty() {
+                    self.sites.wait(2 * ROUND);
+                }
                 self.pass(30, site);
             }
             Event::Toggle(site, outage) if self.outages.len() < 2 => {
