@@ -54,6 +54,13 @@ impl Files {
         Self::open(Setup { discovery: options, ..Setup::default() })
     }
 
+    /// Like [`Self::new`], with the targets of the default check. Nothing probes them.
+    pub fn with_default_check(sources: &[SourceKind]) -> Self {
+        let discovery = DiscoveryOptions { sources: sources.iter().copied().collect(), ..DiscoveryOptions::default() };
+        let traffic = mcdns_engine::TrafficOptions { has_default_check: true, ..Default::default() };
+        Self::open(Setup { discovery, traffic, ..Setup::default() })
+    }
+
     fn open(setup: Setup) -> Self {
         let root = tempfile::tempdir().expect("a directory");
         let directory = Directory::new(root.path(), directory::Options::default()).with_discovery(&setup.discovery);

@@ -191,8 +191,9 @@ fn check_finding(state: &ClusterState) -> Option<Finding> {
     let ClusterCheck { state: result, reason, .. } = state.check.as_ref()?;
     let finding = match result {
         CheckState::Invalid => {
-            Finding::new(Reason::ClusterCheckInvalid, format!("the check is ignored, because {reason}"))
-                .help("use a URL that only this cluster answers, such as https://lb-ohio.example.net/healthz")
+            Finding::new(Reason::ClusterCheckInvalid, format!("the check is ignored, because {reason}")).help(
+                "use a URL that only this cluster answers, such as https://lb-ohio.example.net/healthz, or `none`",
+            )
         }
         CheckState::Unknown => {
             Finding::new(Reason::ClusterCheckFailing, format!("the check cannot be probed: {reason}"))

@@ -221,12 +221,14 @@ fn load_balancer_of(
         Lookup::Unread => workload.reported_in(one.name())?,
         Lookup::Absent => return None,
     };
-    let fails = |address| computed.traffic.published_health.verdict(address) == AddressVerdict::Failing;
+    let published = computed.traffic.published_pools().find(|(pool, _)| pool.is_same_as(&one.pool));
+    let fails = |address| {
+        computed.traffic.published_health.verdict(address) == AddressVerdict::Failing
+            || published.is_some_and(|(pool, _)| pool.stopped.contains(&address))
+    };
     let passing: Vec<_> =
         one.load_balancer.addresses.iter().filter(|address| !fails(**address)).map(ToString::to_string).collect();
-    let mut pools = computed.traffic.published_pools();
-    let is_drained =
-        pools.any(|(pool, decided)| pool.is_same_as(&one.pool) && matches!(decided.removal, Some(Removal::Drained(_))));
+    let is_drained = published.is_some_and(|(_, decided)| matches!(decided.removal, Some(Removal::Drained(_))));
     let is_down = is_drained
         || one.is_left_out_as_held()
         || one.pool.unready_endpoints().is_some()

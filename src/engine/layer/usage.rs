@@ -187,7 +187,7 @@ impl PoolUsage {
         let is_weightless = has_fixed_weight && pool.weight == 0 && pool.is_present();
         let is_down = match pool.backends {
             _ if is_passive => false,
-            Backends::Enough => is_down(state) || failing_address.is_some(),
+            Backends::Enough => is_down(state) || failing_address.is_some() || pool.fails_default_check(),
             // `Degraded` would mean that other pools answer. The finding `hop-down` reports this case.
             Backends::Blocked => !traffic.kept_pools().any(|kept| kept.is_same_as(pool)),
             _ => true,

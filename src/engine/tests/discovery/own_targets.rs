@@ -2,6 +2,8 @@
 
 use builders::files::Files;
 use mcdns_dns::{OwnerName, display_rdata};
+use mcdns_engine::Input;
+use mcdns_model::{discovery::SourceKind, traffic::TargetState};
 use proptest::prelude::*;
 use rstest::rstest;
 
@@ -74,6 +76,25 @@ fn a_drain_of_the_target_moves_its_routes() {
     files.put("host/drain.yaml", drain);
     files.wait(3600);
     assert_eq!(octets(&files), "2");
+}
+
+#[test]
+fn a_stopped_load_balancer_of_the_target_moves_its_routes() {
+    let mut files = Files::with_default_check(&[SourceKind::Traefik, SourceKind::Annotations]);
+    let objects = route(TARGET) + &proxy("").replace("type: LoadBalancer", "type: LoadBalancer, ports: [{port: 443}]");
+    for (member, address) in [("ohio", "10.0.0.1"), ("paris", "10.0.0.2")] {
+        set_ready(&mut files, member, "web", true);
+        set_ready(&mut files, member, "proxy", true);
+        files.put(&format!("members/{member}/objects.yaml"), &objects.replace("192.0.2.1", address));
+    }
+    for (state, expected) in
+        [(TargetState::Stopped("timed out".into()), "10.0.0.2"), (TargetState::Accepting, "10.0.0.1 10.0.0.2")]
+    {
+        let in_ohio = files.engine.traffic().watched_targets().filter(|(target, _)| *target.member == *"ohio");
+        let states = in_ohio.map(|(target, _)| (target, state.clone())).collect();
+        files.engine.step(Input::Targets(states), Some(files.now));
+        assert_eq!(octets(&files), expected);
+    }
 }
 
 #[test]

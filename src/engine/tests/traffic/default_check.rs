@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use builders::{base_objects, ingress_record, service_alone, slice};
-use mcdns_engine::{Engine, Input, Options, Scenario, Setup, Simulator, Staged, TrafficOptions, Update};
+use mcdns_engine::{Engine, Input, Options, Scenario, Setup, Simulator, Staged, TrafficOptions, Update, WorkloadState};
 use mcdns_model::{
     Observation, ResourceKind, ServiceRecordFact, Timestamp,
     report::{SiteReport, Substitution},
@@ -11,7 +11,7 @@ use mcdns_model::{
 };
 use rstest::rstest;
 
-use super::{THREE, checked, file_policy, level, nginx, policy, tiers};
+use super::{THREE, checked, file_policy, level, nginx, policy, record, tiers};
 use crate::federation::Federation;
 
 const TWO: &str = "a us/us1: 10.0.0.1; b eu/eu1: 10.0.0.2";
@@ -81,6 +81,7 @@ fn a_stopped_load_balancer_leaves_with_a_reason_and_a_database_on_its_address_st
     assert_eq!((&*federation.content(""), &*federation.database()), ("A 2", "1 2"));
     assert_eq!(update.reason(), "10.0.0.1:443 in a has stopped accepting connections (timed out)");
     assert!(update.wanted_probes.contains("a"));
+    assert_eq!(federation.engine.inspect().health_of(&record()).unwrap().state, WorkloadState::Reduced);
     assert!(federation.reason_of("a").contains("10.0.0.1:443 has stopped accepting connections (timed out)"));
     assert!(federation.report().contains("the load balancer 10.0.0.1:443 in a has stopped"), "{}", federation.report());
     federation.set_targets("10.0.0.1", &TargetState::Accepting);
