@@ -6,7 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use mcdns_model::turns::Lane;
+use mcdns_model::{
+    check::{Finding, Reason, Severity},
+    turns::Lane,
+};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use crate::{
@@ -30,6 +33,8 @@ pub(crate) async fn run(client: Arc<Client>, shared: Arc<Shared>) {
     let mut ticks = interval(lock(&shared.rounds).period());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        let is_cut_off = lock(&shared.rounds).is_cut_off();
+        shared.set_finding(LANE, is_cut_off.then(cut_off_finding));
         while lock(&shared.rounds).is_empty() {
             shared.has_targets.notified().await;
         }
@@ -42,6 +47,13 @@ pub(crate) async fn run(client: Arc<Client>, shared: Arc<Shared>) {
             });
         }
     }
+}
+
+fn cut_off_finding() -> Finding {
+    let message = "no load balancer of any member accepts connections from this server any more; it blames its own \
+                   network, and keeps their last states";
+    let help = "check the network and the firewall of mcdns's Pods; if they work, repair the load balancers";
+    Finding::new(Reason::AllChecksFailing, message).with_severity(Severity::Warning).help(help)
 }
 
 async fn make(client: &Client, attempt: &Attempt, lane: Lane, limit: Duration) -> Outcome {

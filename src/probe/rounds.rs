@@ -37,6 +37,8 @@ const SLOW_TURN: u64 = 8;
 /// The ticks for which an accepted connection shows that this server's network works. They are fewer than the failure
 /// threshold.
 const WITNESS: u64 = 10;
+/// The ticks without an accepted connection after which the operator is told. A gap of three seconds is shorter.
+const ISOLATION: u64 = 24;
 /// The most targets of a member that are retried together.
 const MAX_SUSPECTS: usize = 32;
 /// The unanswered requests in a row after which a target no longer proves that a Pod lives.
@@ -145,9 +147,10 @@ impl Rounds {
             for socket in member.due(tick, tick + offset, &self.check) {
                 let Some(watched) = member.targets.get_mut(&socket) else { continue };
                 let is_routine = !watched.is_suspect(&self.check);
-                watched.tried_in = Some(tick);
+                // A new Pod asks at once, because the member is out of its answers until it has a proof.
+                let is_first = watched.tried_in.replace(tick).is_none();
                 let target = CheckTarget { member: name.clone(), socket };
-                if is_routine && watched.watch == Watch::Ask && watched.accepts() {
+                if is_routine && watched.watch == Watch::Ask && (is_first || watched.accepts()) {
                     attempts.push(Attempt { target: target.clone(), asks: true, tick });
                 }
                 attempts.push(Attempt { target, asks: false, tick });
@@ -202,6 +205,12 @@ impl Rounds {
             Some((target, state))
         };
         std::mem::take(&mut self.changed).into_iter().filter_map(with_state).collect()
+    }
+
+    /// Whether this server has ignored failures for some time, because it blames itself.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        let mut targets = self.members.values().flat_map(|member| member.targets.values());
+        self.tick > self.accepted_in + ISOLATION && self.may_be_cut_off() && targets.any(Watched::accepts)
     }
 
     fn may_be_cut_off(&self) -> bool {

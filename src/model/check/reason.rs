@@ -424,7 +424,7 @@ reasons! {
     AllDown {
         /// Every cluster with targets is unready.
         AllClustersUnready = "all-clusters-unready",
-        /// No address of a family passes its health check.
+        /// No address of a family passes its check, or the default check reaches no member any more.
         AllChecksFailing = "all-checks-failing",
         /// Every pool of a client rule with `whenDown: Stay` is down, so its clients are not served.
         RuleDown = "rule-down" [event: Named("RuleDown")],

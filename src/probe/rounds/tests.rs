@@ -192,6 +192,31 @@ fn only_an_answer_proves_life() {
 }
 
 #[test]
+fn a_new_server_has_a_proof_after_its_first_attempt() {
+    let mut network = Network::new(&[1]);
+    network.rounds.watch(&target(0, 0), Some(Watch::Ask));
+    network.run(1, |_| Reply::Accept);
+    assert_eq!(network.states[&target(0, 0)], TargetState::Answering);
+}
+
+#[test]
+fn a_server_knows_that_it_ignores_failures() {
+    let mut network = Network::healthy(&[1, 1], 0);
+    let mut is_cut_off_after = |seconds, reply| {
+        network.run(seconds * SECOND, |_| reply);
+        network.rounds.is_cut_off()
+    };
+    assert!(!is_cut_off_after(3, Reply::Drop));
+    assert!(is_cut_off_after(4, Reply::Drop));
+    assert!(!is_cut_off_after(2, Reply::Accept));
+    for member in [0, 1] {
+        network.rounds.watch(&target(member, 0), Some(Watch::Skip));
+    }
+    network.run(60 * SECOND, |_| Reply::Drop);
+    assert!(!network.rounds.is_cut_off());
+}
+
+#[test]
 fn a_flapping_target_is_held_down() {
     let mut network = Network::healthy(&[1, 1], 0);
     let mut until_recovery = || {

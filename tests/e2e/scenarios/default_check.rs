@@ -52,6 +52,7 @@ fn a_dead_cluster_leaves_without_a_setting_and_a_live_one_stays() {
         network.drop_packets(&["ip saddr != 127.0.0.1".to_owned()]);
         // That is more than twice the attempts that would stop both.
         wait_for("many lost connections", || if network.dropped() > 120 { Ok(()) } else { Err(network.dropped()) });
+        server.until_log_has("no load balancer of any member accepts connections");
         network.heal();
         asker.finish(1);
 
