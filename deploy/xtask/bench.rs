@@ -24,7 +24,7 @@ pub(crate) struct Benchmarks {
     /// Seconds of load for each server in each round.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u32>,
-    /// With `scale`, `memory`, `discovery`, `writes`, `members`, `neighbours` and `shapes`: run only the generated inputs
+    /// With `scale`, `memory`, `discovery`, `writes`, `members`, `neighbours`, `outages` and `shapes`: run only the generated inputs
     /// whose name contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,

@@ -57,7 +57,7 @@ struct Arguments {
     /// Use few records where a benchmark supports that, to check that it works.
     #[arg(long)]
     small: bool,
-    /// With `scale`, `memory`, `discovery`, `writes`, `members`, `neighbours` and `shapes`: only the shapes whose name
+    /// With `scale`, `memory`, `discovery`, `writes`, `members`, `neighbours`, `outages` and `shapes`: only the shapes whose name
     /// contains this text; can be repeated.
     #[arg(long = "shape", value_name = "TEXT")]
     shapes: Vec<String>,

@@ -34,12 +34,14 @@ const EVERYTHING: &str = "";
 /// Measures each topology. One that fails does not stop the other.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     programs::MCDNS.get_or_init(|| setup.mcdns.clone());
-    report.attempt("one installation", |report| {
-        with_clusters([DUBLIN, at(OHIO, OHIO_WEB), at(TOKYO, TOKYO_WEB)], |clusters| one_site(&clusters, report))
-    });
-    report.attempt("linked sites", |report| {
-        with_clusters([at(OHIO, OHIO_WEB), at(TOKYO, TOKYO_WEB)], |clusters| linked_sites(&clusters, report))
-    });
+    let is_wanted = |shape: &str| setup.shapes.is_empty() || setup.shapes.iter().any(|one| shape.contains(one));
+    let [ohio, tokyo] = [at(OHIO, OHIO_WEB), at(TOKYO, TOKYO_WEB)];
+    if is_wanted("single") {
+        report.attempt("single", |report| with_clusters([DUBLIN, ohio, tokyo], |clusters| one_site(&clusters, report)));
+    }
+    if is_wanted("linked") {
+        report.attempt("linked", |report| with_clusters([ohio, tokyo], |clusters| linked_sites(&clusters, report)));
+    }
 }
 
 fn one_site([host, ohio, tokyo]: &[Cluster; 3], report: &mut Report) -> anyhow::Result<()> {
