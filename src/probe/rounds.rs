@@ -214,7 +214,8 @@ impl Rounds {
     }
 
     fn may_be_cut_off(&self) -> bool {
-        let mut reached = self.members.values().filter(|member| member.accepted_in.is_some());
+        let has_verdict = |one: &Watched| one.tracker.verdict().is_some();
+        let mut reached = self.members.values().filter(|member| member.targets.values().any(has_verdict));
         self.tick > self.accepted_in + WITNESS && reached.nth(1).is_some()
     }
 

@@ -217,6 +217,13 @@ fn a_server_knows_that_it_ignores_failures() {
 }
 
 #[test]
+fn a_member_that_is_no_longer_checked_is_no_reason_for_self_blame() {
+    let mut network = Network::healthy(&[1, 1], 0);
+    network.rounds.watch(&target(1, 0), Some(Watch::Skip));
+    assert_eq!(network.run(6 * SECOND, |_| Reply::Drop).len(), 1);
+}
+
+#[test]
 fn a_flapping_target_is_held_down() {
     let mut network = Network::healthy(&[1, 1], 0);
     let mut until_recovery = || {
