@@ -29,7 +29,6 @@ const TTL: f64 = 30.0;
 
 const INSTALL: &str = "helm install mcdns deploy/chart --namespace kube-federation-system --create-namespace";
 const ROLLOUT: &str = "kubectl --namespace kube-federation-system rollout status deployment/mcdns --timeout 5m";
-const EVERYTHING: &str = "";
 
 /// Measures each topology. One that fails does not stop the other.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
@@ -55,7 +54,7 @@ fn one_site([host, ohio, tokyo]: &[Cluster; 3], report: &mut Report) -> anyhow::
     host.terminal.run(ROLLOUT);
     let mut trial = Trial::start(&[host], report)?;
 
-    drop_packets(tokyo, EVERYTHING);
+    disconnect(tokyo);
     trial.failover("a member loses power", OHIO_WEB, 7.0)?;
     trial.repair(tokyo)?;
 
@@ -104,7 +103,7 @@ fn linked_sites([ohio, tokyo]: &[Cluster; 2], report: &mut Report) -> anyhow::Re
     trial.failover("a linked site's own load balancer fails", OHIO_WEB, 15.0)?;
     trial.repair(tokyo)?;
 
-    drop_packets(ohio, EVERYTHING);
+    disconnect(ohio);
     trial.hosts = vec![tokyo];
     trial.failover("a linked site's region is lost", TOKYO_WEB, 15.0)
 }
@@ -185,6 +184,15 @@ fn drop_packets(cluster: &Cluster, matching: &str) {
         nft 'add chain ip outage inbound {{ type filter hook prerouting priority raw; }}'
         nft 'add rule ip outage inbound iifname eth0 {matching} drop'"
     ));
+}
+
+/// Drops the packets in both directions.
+fn disconnect(cluster: &Cluster) {
+    drop_packets(cluster, "");
+    cluster.on_node(
+        "nft 'add chain ip outage outbound { type filter hook postrouting priority raw; }'
+        nft add rule ip outage outbound oifname eth0 drop",
+    );
 }
 
 fn pass_packets(cluster: &Cluster) {
