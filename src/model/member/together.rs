@@ -7,7 +7,7 @@
 //! | The member has just | It keeps its previous phase while |
 //! |---|---|
 //! | left, and fails a check | another member is still Ready, but none is up |
-//! | returned | another member is still out, and none has been up all along |
+//! | returned | another member that had left before is still out, and none has been up all along |
 //!
 //! If one member fails while another is up, nothing waits.
 
@@ -63,6 +63,12 @@ impl Sibling {
         self.change.is_some_and(|change| standing(change.before) < standing(self.phase))
     }
 
+    /// Whether this member was still Ready when the other last changed.
+    fn has_left_after(&self, other: &Self) -> bool {
+        let changes = self.change.zip(other.change);
+        changes.is_some_and(|(own, other)| own.before == ClusterPhase::Ready && own.until > other.until)
+    }
+
     fn is_up(&self) -> bool {
         self.can_serve && self.passes.unwrap_or(!self.phase.is_withdrawn() && !self.is_suspected)
     }
@@ -87,10 +93,10 @@ impl Sibling {
 pub fn phases_together(siblings: &[Sibling]) -> Vec<ClusterPhase> {
     let may_all_leave = siblings.iter().any(|one| one.phase.is_ready()) && !siblings.iter().any(Sibling::is_up);
     let none_has_been_up = !siblings.iter().any(Sibling::has_been_up);
-    let out = siblings.iter().filter(|one| one.is_out()).count();
     let phase_of = |one: &Sibling| {
+        let is_awaited = |other: &Sibling| !std::ptr::eq(other, one) && other.is_out() && !other.has_left_after(one);
         let waits = if one.has_just_returned() {
-            none_has_been_up && out > usize::from(one.is_out())
+            none_has_been_up && siblings.iter().any(is_awaited)
         } else {
             may_all_leave && one.fails_a_check()
         };
