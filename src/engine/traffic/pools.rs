@@ -145,9 +145,11 @@ impl<'a> Evaluator<'a> {
         };
         // A wrongly empty list must not cause a failover that only a person can undo.
         let is_held = export.is_ok_and(|export| export.is_held) && rules.policy.failover.failback != Failback::Manual;
-        // A load balancer without a ready endpoint may refuse connections, even if its name should stay.
-        let has_endpoint = |export: &&Export<_>| export.endpoints.is_none_or(|count| count.ready > 0);
-        let web_ports = export.ok().filter(has_endpoint).map_or_default(|export| export.web_ports);
+        // A load balancer without a ready endpoint may refuse connections, even if its name should stay. A proxy does not.
+        let listens = |export: &&Export<_>| {
+            export.endpoints.is_none_or(|count| count.ready > 0) || export.allows_unready && export.forwarding.is_some()
+        };
+        let web_ports = export.ok().filter(listens).map_or_default(|export| export.web_ports);
         let pool = Pool { is_held, web_ports, ..Pool::new(location, self.standing(rules, state).phase) };
         let followed = export.map_err(|exclusion| *exclusion).and_then(|one| self.follow_export(workload, rules, one));
         let (resolved, backends) = match followed {

@@ -6,14 +6,14 @@
 use std::sync::Arc;
 
 use mcdns_dns::{OwnerName, RecordType};
-use mcdns_model::traffic::Protocol;
+use mcdns_model::{discovery::SetClients, traffic::Protocol};
 use mcdns_plan::{Content, Group, RecordSet, active_targets, type_family};
 
 use super::Inputs;
 use crate::{Publisher, RoutedName, records::published_rdata};
 
 /// Replaces each name with its [form with the unreached pools](RoutedName::if_reached), if the provider has those already,
-/// and would fail over from them.
+/// and would fail over from them to the same targets as mcdns.
 pub(super) fn keep_unreached(inputs: Inputs<'_>, names: &mut [RoutedName]) {
     for name in names {
         let Some(if_reached) = name.if_reached.take() else { continue };
@@ -25,6 +25,10 @@ pub(super) fn keep_unreached(inputs: Inputs<'_>, names: &mut [RoutedName]) {
 
 fn is_left_to_provider(inputs: Inputs<'_>, if_reached: &RoutedName, without: &RoutedName) -> Option<bool> {
     let Inputs { zone, current, with_health_checks, .. } = inputs;
+    // The name may be frozen, so that the provider would fail over to other sets than these.
+    if if_reached.annotations.as_ref().is_some_and(|annotations| annotations.differing.is_some()) {
+        return None;
+    }
     let current = current.names.get(&without.wanted.owner)?;
     let translate = |name: &RoutedName| {
         let mut name = name.clone();
@@ -40,11 +44,13 @@ fn is_left_to_provider(inputs: Inputs<'_>, if_reached: &RoutedName, without: &Ro
     let targets = published_rdata(with.sets());
     let mut unreached = targets.iter().filter(|target| !remaining.contains(*target) && !is_nested(target)).peekable();
     let are_published = unreached.peek().is_some() && unreached.all(|target| known.contains(target));
-    Some(are_published && fails_over(&*zone.publisher, &zone.apex, Some(&with), Some(&without)))
+    // A second primary, for example, has no set until the first leaves.
+    let has_successor = remaining.iter().any(|target| !targets.contains(target) && !is_nested(target));
+    Some(are_published && !has_successor && fails_over(&*zone.publisher, &zone.apex, Some(&with), Some(&without)))
 }
 
 /// Whether the provider fails a name over by itself: it monitors every target that `before` has and `after` lacks, and
-/// another target of the same type remains. Each group has the provider's record sets for the name.
+/// another target of the same type remains for its clients. Each group has the provider's record sets for the name.
 pub fn fails_over(publisher: &dyn Publisher, apex: &OwnerName, before: Option<&Group>, after: Option<&Group>) -> bool {
     let (Some(before), Some(remaining)) = (before, after.map(active_targets)) else { return false };
     // An alias within the zone leads to other sets of the group.
@@ -55,5 +61,9 @@ pub fn fails_over(publisher: &dyn Publisher, apex: &OwnerName, before: Option<&G
         Content::Data(data) => data.iter().all(|one| remaining.contains(&**one)),
     });
     sets.into_iter().any(|set| publisher.monitors(set))
-        && lost.iter().all(|set| publisher.monitors(set) && kept.iter().any(|one| one.record_type == set.record_type))
+        && lost.iter().all(|set| publisher.monitors(set) && kept.iter().any(|one| can_replace(one, set)))
+}
+
+fn can_replace(kept: &RecordSet, lost: &RecordSet) -> bool {
+    kept.record_type == lost.record_type && SetClients::of(&kept.properties).includes(SetClients::of(&lost.properties))
 }

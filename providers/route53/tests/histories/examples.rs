@@ -365,6 +365,26 @@ async fn mcdns_removes_a_stopped_load_balancer_that_route_53_does_not_check(
 }
 
 #[tokio::test]
+async fn a_waiting_primary_replaces_a_stopped_one_before_the_standby_does() {
+    let objects = [Routing::Primary, Routing::Secondary, Routing::Primary].map(|role| (Shape::AwsHost, role));
+    let mut world = World::start(SETUP, vec![name_of(&objects)]).await;
+    world.pass(Event::Stopped(0, Some(Stop::Dead))).await;
+    assert_eq!(world.clusters_for("DE")[0], "c");
+}
+
+#[tokio::test]
+async fn mcdns_removes_a_stopped_load_balancer_if_its_clients_have_no_other_ipv6() {
+    let objects = [
+        (Shape::DualStackAwsHost, Routing::Country("US")),
+        (Shape::Address, Routing::Country("*")),
+        (Shape::DualStackAwsHost, Routing::Continent("AS")),
+    ];
+    let mut world = World::start(SETUP, vec![name_of(&objects)]).await;
+    world.pass(Event::Stopped(2, Some(Stop::Dead))).await;
+    assert!(!world.observe()[0].published.contains(&(2, 0)), "{}", world.sets());
+}
+
+#[tokio::test]
 async fn the_last_standby_stays_while_only_the_default_check_fails() {
     let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0)]).await;
     world.pass(Event::Stopped(1, Some(Stop::Blocked))).await;
@@ -504,4 +524,13 @@ async fn a_second_primary_replaces_a_frozen_one_only_in_its_outage() {
     assert_eq!(world.clusters_for("DE")[0], "a");
     world.edit(Edit::Ready(0, false)).await;
     assert_eq!(world.clusters_for("DE")[0], "b");
+}
+
+#[tokio::test]
+async fn a_member_that_has_just_returned_takes_over_from_one_that_then_fails() {
+    let mut world = with_addresses(&[Routing::None; 2]).await;
+    for event in [Event::Unreachable(0, true), Event::Unreachable(0, false), Event::Unreachable(1, true)] {
+        world.pass(event).await;
+    }
+    assert_eq!(world.clusters_for("DE")[0], "a");
 }

@@ -128,9 +128,10 @@ pub(super) enum Stop {
 }
 
 impl Cluster {
-    /// Returns why the default check finds an object stopped, if it does.
-    pub(super) fn stop_of(self, object: &Object) -> Option<Stop> {
-        self.stopped.filter(|_| object.is_ready && !object.shape.is_written_target())
+    /// Returns why the default check finds an object stopped, if it does. The proxy of an idle Ingress still runs.
+    pub(super) fn stop_of(self, name: &Name, object: &Object) -> Option<Stop> {
+        let listens = object.is_ready || name.has_ingresses && object.extra == Extra::MayIdle;
+        self.stopped.filter(|_| listens && !object.shape.is_written_target())
     }
 }
 

@@ -30,13 +30,14 @@ impl Situation<'_> {
     /// Whether an object serves the clients that get it.
     fn works(&self, cluster: usize, object: &Object) -> bool {
         let is_ready = object.is_ready || object.extra == Extra::MayIdle;
-        let is_dead = self.clusters[cluster].stop_of(object) == Some(Stop::Dead);
+        let is_dead = self.clusters[cluster].stop_of(self.name, object) == Some(Stop::Dead);
         is_ready && !is_dead && (object.passes || !self.name.has_check) && !self.clusters[cluster].is_cordoned
     }
 
     /// Whether mcdns knows that an object works.
     pub(super) fn is_healthy(&self, cluster: usize, object: &Object) -> bool {
-        let is_reached = !self.clusters[cluster].is_unreachable && self.clusters[cluster].stop_of(object).is_none();
+        let is_reached =
+            !self.clusters[cluster].is_unreachable && self.clusters[cluster].stop_of(self.name, object).is_none();
         self.works(cluster, object) && (self.name.has_check || is_reached)
     }
 

@@ -219,7 +219,7 @@ impl World {
     fn failing(&self) -> Vec<String> {
         let mut failing = Vec::new();
         for (index, name) in self.names.iter().enumerate() {
-            let is_dead = |cluster: usize, object| self.clusters[cluster].stop_of(object) == Some(Stop::Dead);
+            let is_dead = |cluster: usize, object| self.clusters[cluster].stop_of(name, object) == Some(Stop::Dead);
             for (cluster, object) in name.all().filter(|(cluster, object)| !object.passes || is_dead(*cluster, object))
             {
                 let LoadBalancer { host, addresses } = LoadBalancer::of(index, cluster, object);
@@ -233,7 +233,7 @@ impl World {
     fn dead_values(&self, index: usize, sets: &[RecordSet]) -> Vec<String> {
         let is_dead = |cluster: usize| {
             self.names[index].objects[cluster]
-                .is_some_and(|one| self.clusters[cluster].stop_of(&one) == Some(Stop::Dead))
+                .is_some_and(|one| self.clusters[cluster].stop_of(&self.names[index], &one) == Some(Stop::Dead))
         };
         let targets = sets.iter().flat_map(values);
         let dead = targets.filter(|value| self.target(value).is_some_and(|((cluster, _), _)| is_dead(cluster)));
