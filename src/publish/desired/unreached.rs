@@ -40,13 +40,20 @@ fn is_left_to_provider(inputs: Inputs<'_>, if_reached: &RoutedName, without: &Ro
     };
     let (with, without) = (translate(if_reached)?, translate(without)?);
     let is_nested = |target: &[u8]| OwnerName::from_wire(target).is_ok_and(|name| name.is_below(&zone.apex));
-    let (known, remaining) = (published_rdata(current.group.sets()), published_rdata(without.sets()));
-    let targets = published_rdata(with.sets());
-    let mut unreached = targets.iter().filter(|target| !remaining.contains(*target) && !is_nested(target)).peekable();
-    let are_published = unreached.peek().is_some() && unreached.all(|target| known.contains(target));
+    let (targets, remaining) = (published_rdata(with.sets()), published_rdata(without.sets()));
+    let unreached: Vec<_> =
+        targets.iter().filter(|target| !remaining.contains(*target) && !is_nested(target)).collect();
+    // The published sets count, because the provider may have refused a check.
+    let monitored: Vec<_> = current.group.sets().iter().filter(|set| zone.publisher.monitors(set)).cloned().collect();
+    let monitored = published_rdata(&monitored);
+    let are_monitored = !unreached.is_empty() && unreached.iter().all(|target| monitored.contains(*target));
     // A second primary, for example, has no set until the first leaves.
     let has_successor = remaining.iter().any(|target| !targets.contains(target) && !is_nested(target));
-    Some(are_published && !has_successor && fails_over(&*zone.publisher, &zone.apex, Some(&with), Some(&without)))
+    // If the remaining primaries lack IPv6, its clients must not go to a standby.
+    let has_ipv6 = |group: &Group| group.sets().iter().any(|set| set.record_type == RecordType::AAAA);
+    let withholds_ipv6 = has_ipv6(&with) && !has_ipv6(&without);
+    let is_alike = !has_successor && !withholds_ipv6;
+    Some(are_monitored && is_alike && fails_over(&*zone.publisher, &zone.apex, Some(&with), Some(&without)))
 }
 
 /// Whether the provider fails a name over by itself: it monitors every target that `before` has and `after` lacks, and

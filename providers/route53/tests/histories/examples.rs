@@ -385,6 +385,15 @@ async fn mcdns_removes_a_stopped_load_balancer_if_its_clients_have_no_other_ipv6
 }
 
 #[tokio::test]
+async fn the_ipv6_clients_of_a_stopped_primary_do_not_go_to_the_standby() {
+    let objects =
+        [Shape::AwsHost, Shape::DualStackAwsHost, Shape::DualStackAwsHost].map(|shape| (shape, Routing::None));
+    let mut world = World::start(SETUP, vec![Name { policy: Some(Steering::Weights), ..name_of(&objects) }]).await;
+    world.pass(Event::Stopped(1, Some(Stop::Dead))).await;
+    assert!(world.observe()[0].answers[0].ipv6.is_empty(), "{}", world.sets());
+}
+
+#[tokio::test]
 async fn the_last_standby_stays_while_only_the_default_check_fails() {
     let mut world = with_addresses(&[Routing::Weight(100), Routing::Weight(0)]).await;
     world.pass(Event::Stopped(1, Some(Stop::Blocked))).await;
