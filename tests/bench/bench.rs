@@ -189,6 +189,13 @@ struct Setup {
     instructions: Option<f64>,
 }
 
+impl Setup {
+    /// Whether `--shape` selects the shape with this name.
+    fn selects(&self, name: &str) -> bool {
+        self.shapes.is_empty() || self.shapes.iter().any(|text| name.contains(text))
+    }
+}
+
 fn main() -> ExitCode {
     match run(Arguments::parse()) {
         Ok(true) => ExitCode::SUCCESS,

@@ -88,8 +88,7 @@ const CASES: [Case; 3] = [
 
 /// Measures each selected shape; one that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let is_selected =
-        |case: &&Case| setup.shapes.is_empty() || setup.shapes.iter().any(|text| case.name.contains(text));
+    let is_selected = |case: &&Case| setup.selects(case.name);
     let cases: Vec<_> = CASES.iter().filter(is_selected).collect();
     ensure!(!cases.is_empty(), "--shape matches none of {}", CASES.map(|case| case.name).join(", "));
     for case in cases {

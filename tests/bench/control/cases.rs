@@ -46,7 +46,7 @@ pub(super) fn run_with_unit<T: Send>(
     unit: &str,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let is_wanted = |case: &&Case<T>| setup.shapes.is_empty() || setup.shapes.iter().any(|one| case.name.contains(one));
+    let is_wanted = |case: &&Case<T>| setup.selects(case.name);
     let prepared: Vec<_> = thread::scope(|scope| {
         let mut threads = Vec::new();
         for case in cases.iter().filter(is_wanted) {

@@ -36,7 +36,7 @@ const ROWS: [Row; 7] = [
 
 /// Measures each row with each build. A row that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
-    let is_chosen = |what: &str| setup.shapes.is_empty() || setup.shapes.iter().any(|shape| what.contains(shape));
+    let is_chosen = |what: &str| setup.selects(what);
     let divisor = if setup.small { 20 } else { 1 };
     for (what, allowance, measure) in ROWS.into_iter().filter(|(what, ..)| is_chosen(what)) {
         let what = format!("a neighbour {what}");

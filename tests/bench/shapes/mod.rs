@@ -20,8 +20,7 @@ const MIN_PROCESSOR_SECONDS: f64 = 0.02;
 
 /// Measures each shape. A shape that fails does not stop the others.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
-    let is_chosen =
-        |shape: &&Shape| setup.shapes.is_empty() || setup.shapes.iter().any(|text| shape.what.contains(text));
+    let is_chosen = |shape: &&Shape| setup.selects(shape.what);
     let alone = trial::run(&setup.mcdns, &Input::default())?;
     for shape in SHAPES.iter().filter(is_chosen) {
         let size = if setup.small { shape.limit / 10 } else { shape.limit };

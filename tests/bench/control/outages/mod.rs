@@ -33,12 +33,11 @@ const ROLLOUT: &str = "kubectl --namespace kube-federation-system rollout status
 /// Measures each topology. One that fails does not stop the other.
 pub(crate) fn measure(setup: &Setup, report: &mut Report) {
     programs::MCDNS.get_or_init(|| setup.mcdns.clone());
-    let is_wanted = |shape: &str| setup.shapes.is_empty() || setup.shapes.iter().any(|one| shape.contains(one));
     let [ohio, tokyo] = [at(OHIO, OHIO_WEB), at(TOKYO, TOKYO_WEB)];
-    if is_wanted("single") {
+    if setup.selects("single") {
         report.attempt("single", |report| with_clusters([DUBLIN, ohio, tokyo], |clusters| one_site(&clusters, report)));
     }
-    if is_wanted("linked") {
+    if setup.selects("linked") {
         report.attempt("linked", |report| with_clusters([ohio, tokyo], |clusters| linked_sites(&clusters, report)));
     }
 }
