@@ -40,7 +40,8 @@ fn is_left_to_provider(inputs: Inputs<'_>, if_reached: &RoutedName, without: &Ro
     };
     let (with, without) = (translate(if_reached)?, translate(without)?);
     let is_nested = |target: &[u8]| OwnerName::from_wire(target).is_ok_and(|name| name.is_below(&zone.apex));
-    let (targets, remaining) = (published_rdata(with.sets()), published_rdata(without.sets()));
+    let targets = published_rdata(with.sets());
+    let remaining = published_rdata(without.sets());
     let unreached: Vec<_> =
         targets.iter().filter(|target| !remaining.contains(*target) && !is_nested(target)).collect();
     // The published sets count, because the provider may have refused a check.

@@ -131,7 +131,7 @@ impl Cluster {
     /// Returns why the default check finds an object stopped, if it does. The proxy of an idle Ingress still runs.
     pub(super) fn stop_of(self, name: &Name, object: &Object) -> Option<Stop> {
         let listens = object.is_ready || name.has_ingresses && object.extra == Extra::MayIdle;
-        self.stopped.filter(|_| listens && !object.shape.is_written_target())
+        if listens && !object.shape.is_written_target() { self.stopped } else { None }
     }
 }
 
