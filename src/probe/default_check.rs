@@ -50,8 +50,8 @@ pub(crate) async fn run(client: Arc<Client>, shared: Arc<Shared>) {
 }
 
 fn cut_off_finding() -> Finding {
-    let message = "no load balancer of any member accepts connections from this server any more; it blames its own \
-                   network, and keeps their last states";
+    let message = "no load balancer of any member accepts connections from this server any more; mcdns assumes that \
+                   its own network has failed, and keeps its answers";
     let help = "check the network and the firewall of mcdns's Pods; if they work, repair the load balancers";
     Finding::new(Reason::AllChecksFailing, message).with_severity(Severity::Warning).help(help)
 }
