@@ -28,6 +28,7 @@ use crate::{
     error::{self, ApiError},
     scope::{Scope, at_host},
     selector::Selector,
+    text::items,
 };
 
 /// The phase of a drain without a status.
@@ -374,7 +375,7 @@ fn entries(list: &str) -> BTreeSet<Arc<str>> {
     if list.is_empty() {
         return BTreeSet::new();
     }
-    list.split(',').map(str::trim).map(Arc::from).collect_btree()
+    items(list).map(Arc::from).collect_btree()
 }
 
 fn validate(spec: &Drain, engine: &Engine) -> error::Result<()> {

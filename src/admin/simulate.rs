@@ -125,11 +125,7 @@ pub(crate) async fn simulate(admin: &Admin, query: SimulateQuery) -> Result<Simu
     let (simulator, topology) = prepared.await??;
     let destinations = admin.destinations.clone();
     let views = admin.publisher_views.clone();
-    let simulation = tokio::task::spawn_blocking(move || {
-        let _slot = slot;
-        topology.simulate(*simulator, host_region, &destinations, &views)
-    });
-    let simulation = simulation.await.map_err(|_| ApiError::internal())?;
+    let simulation = run_in(slot, move || topology.simulate(*simulator, host_region, &destinations, &views)).await?;
     simulation.map_err(|unknown| ApiError::of(StatusCode::UNPROCESSABLE_ENTITY, &unknown).about(unknown.kind()))
 }
 
@@ -141,9 +137,15 @@ pub(crate) fn copy(engine: &Engine, scenario: &Scenario) -> Box<Simulator> {
 /// Returns the effect of an action on the answers, without the estimates for publishers.
 pub(crate) async fn effect(admin: &Admin, simulator: Box<Simulator>) -> Result<Simulation> {
     let slot = admin.simulations.clone().acquire_owned().await;
-    let simulation = tokio::task::spawn_blocking(move || {
+    let simulation = run_in(slot, move || simulator.simulate()).await?;
+    simulation.map_err(|_| ApiError::internal())
+}
+
+/// Runs `work` on a thread of its own. The slot stays taken until it ends, even if the client has gone.
+async fn run_in<T: Send + 'static>(slot: impl Send + 'static, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+    let task = tokio::task::spawn_blocking(move || {
         let _slot = slot;
-        simulator.simulate().ok()
+        work()
     });
-    simulation.await.ok().flatten().ok_or_else(ApiError::internal)
+    task.await.map_err(|_| ApiError::internal())
 }

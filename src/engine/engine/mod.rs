@@ -72,10 +72,10 @@ impl Engine {
         copy
     }
 
-    /// Like [`Engine::copy_for_simulation`], with all that the release of a hold needs.
-    pub(crate) fn copy_for_release(&self) -> Self {
+    /// Like [`Engine::copy_for_simulation`], with all that is needed to release a hold, or to let one run out.
+    pub(crate) fn copy_with_holds(&self) -> Self {
         let mut copy = self.copy_for_simulation(None);
-        copy.guard = self.guard.copy_for_release();
+        copy.guard = self.guard.copy_with_holds();
         copy.facts.copy_discovery(&self.facts);
         copy
     }

@@ -144,7 +144,7 @@ impl Guard {
     }
 
     /// Copies the whole state.
-    pub(crate) fn copy_for_release(&self) -> Self {
+    pub(crate) fn copy_with_holds(&self) -> Self {
         Self {
             holds: self.holds.clone(),
             counts: self.counts.clone(),

@@ -42,7 +42,7 @@ impl Scenario {
             // Time passes in the others.
             _ => engine.has_expiring_hold(),
         };
-        if may_end_a_hold { engine.copy_for_release() } else { engine.copy_for_simulation(records) }
+        if may_end_a_hold { engine.copy_with_holds() } else { engine.copy_for_simulation(records) }
     }
 
     /// Returns the records that it can affect, and those that they depend on; `None` for all.
