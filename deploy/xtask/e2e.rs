@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use clap::Args;
 use tools::{
     ARGO_CD, COLLECTOR, COREDNS, CURRENT_ETCD, EXTERNAL_DNS, FLUX, HELM, HELM_4, KARMADA, KUBE_APISERVER,
-    KUBE_CONTROLLER_MANAGER, KUBECTL, LAST_RELEASE, MOTO, RNACOS, TRAEFIK, Tool, VELERO,
+    KUBE_CONTROLLER_MANAGER, KUBECTL, LAST_RELEASE, MOTO, NEWEST_KUBE_APISERVER, RNACOS, TRAEFIK, Tool, VELERO,
 };
 
 use crate::{
@@ -72,6 +72,7 @@ impl Options {
     pub(crate) fn full() -> anyhow::Result<Self> {
         Ok(Self {
             other_version: Some(LAST_RELEASE.provide()?),
+            api_server: Some(NEWEST_KUBE_APISERVER.provide()?),
             long_outages: true,
             nacos: true,
             karmada: true,

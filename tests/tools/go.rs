@@ -19,7 +19,7 @@ use crate::{
 /// The oldest Go that downloads the toolchain that a module requires.
 const MIN_GO_VERSION: (u32, u32) = (1, 21);
 /// The toolchain to download with an older Go. Its checksum is verified like that of any module.
-const GO: &str = "1.26.8";
+const GO: &str = "1.27.5";
 const PROXY_HELP: &str = "Go must reach a module proxy; see `go env GOPROXY`";
 
 /// Turns off optimisation and inlining.

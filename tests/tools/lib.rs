@@ -28,10 +28,12 @@ use process::{cargo, command, find, run};
 /// The Kubernetes API server.
 pub const KUBE_APISERVER: Tool = Tool {
     name: "kube-apiserver",
-    version: "1.35.4",
+    version: "1.38.0",
     recipe: Recipe::GoModule { module: "kube-apiserver", package: "k8s.io/kubernetes/cmd/kube-apiserver" },
     conda: Some(("kubernetes-server", "1.34.3")),
 };
+/// The same, always built from source, because conda-forge has only older versions.
+pub const NEWEST_KUBE_APISERVER: Tool = Tool { conda: None, ..KUBE_APISERVER };
 /// The Kubernetes controller manager, for its token controller.
 pub const KUBE_CONTROLLER_MANAGER: Tool = Tool {
     name: "kube-controller-manager",
@@ -41,7 +43,7 @@ pub const KUBE_CONTROLLER_MANAGER: Tool = Tool {
 /// The Kubernetes CLI, which includes Kustomize.
 pub const KUBECTL: Tool = Tool {
     name: "kubectl",
-    version: "1.35.4",
+    version: "1.38.0",
     recipe: Recipe::GoModule { module: "kube-apiserver", package: "k8s.io/kubernetes/cmd/kubectl" },
     conda: Some(("kubernetes-client", "1.34.3")),
 };

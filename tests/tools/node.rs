@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 
 use crate::{
-    KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, Recipe, Tool, debian,
+    CURRENT_ETCD, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, Recipe, Tool, debian,
     process::{command, output},
 };
 
@@ -26,12 +26,14 @@ const KUBE_PROXY: Tool = Tool {
     ..KUBELET
 };
 
-/// Installs everything that a node runs. Returns the programs that are not on the `PATH`.
+/// Installs everything that a node runs. Returns the programs that do not come from Debian.
 pub fn provide(work_dir: &Path) -> Result<Vec<PathBuf>> {
     ensure!(
         output(&mut command(work_dir, "id", &["-u"]))?.trim() == "0",
         "a test node maps 65,536 user IDs, which only root may do; run `cargo xtask test --only node` as root"
     );
     debian::provide_container_runtime(work_dir)?;
-    [KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, KUBE_SCHEDULER, KUBELET, KUBE_PROXY].iter().map(Tool::provide).collect()
+    // Debian's etcd is too old for the streaming lists that the controllers use.
+    let programs = [CURRENT_ETCD, KUBE_APISERVER, KUBE_CONTROLLER_MANAGER, KUBE_SCHEDULER, KUBELET, KUBE_PROXY];
+    programs.iter().map(Tool::provide).collect()
 }

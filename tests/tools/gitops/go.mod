@@ -2,7 +2,7 @@
 // of Argo CD, because Go ignores them in a dependency.
 module tools
 
-go 1.26.8
+go 1.27.0
 
 tool (
 	tools/argocd

@@ -1,6 +1,6 @@
 module tools
 
-go 1.26.8
+go 1.27.0
 
 tool (
 	github.com/vmware-tanzu/velero-plugin-for-aws/velero-plugin-for-aws

@@ -9,11 +9,10 @@ kube-apiserver: >-
   --service-account-key-file /mnt/tls.crt --service-account-signing-key-file /mnt/tls.key
   --kubelet-preferred-address-types InternalIP
   --feature-gates MutatingAdmissionPolicy=true --runtime-config admissionregistration.k8s.io/v1beta1=true
-# Debian's etcd is too old for streaming lists, and the attempts delay the controllers.
 kube-controller-manager: >-
   --kubeconfig /mnt/kubeconfig --leader-elect=false --secure-port 0
   --root-ca-file /mnt/ca.crt --service-account-private-key-file /mnt/tls.key
-  --flex-volume-plugin-dir /var/lib/volume-plugins --feature-gates WatchListClient=false
+  --flex-volume-plugin-dir /var/lib/volume-plugins
 kube-scheduler: --kubeconfig /mnt/kubeconfig --leader-elect=false --secure-port 0
 kubelet: >-
   --kubeconfig /mnt/kubeconfig --config /mnt/kubelet.yaml --node-ip ${ADDRESS}
