@@ -15,9 +15,10 @@ use std::{
 };
 
 use e2e::{Mcdns, World, api::kinds, dns, dnssec, mcdns::Wanted, programs, wait_for};
+use serde_json::json;
 
 use crate::{
-    common::{ENDPOINTS, FIRST, GLOBAL, ONE, SECOND, TWO, galactic},
+    common::{FIRST, GLOBAL, ONE, SECOND, TWO, galactic},
     replicas::{holder, until_alike},
 };
 
@@ -56,6 +57,8 @@ fn an_upgrade_and_a_rollback_change_nothing_that_is_right() {
 #[test]
 fn versions_beside_each_other_agree_whoever_leads() {
     let world = galactic();
+    // The zones are compared, and their default TTLs may differ.
+    world.host().patch(kinds::SERVICE_RECORD, "test/nginx", "", &json!({"spec": {"recordTTL": 60}}));
     let (mut first, mut second) = start(&world, &programs::other_version(), &programs::mcdns());
     for (round, address) in ["192.0.2.61", "192.0.2.62", "192.0.2.63"].into_iter().enumerate() {
         world.api(1).balance(kinds::SERVICE, "test/nginx", &[address]);
@@ -78,7 +81,8 @@ fn versions_beside_each_other_agree_whoever_leads() {
 #[track_caller]
 fn start(world: &World, first: &Path, second: &Path) -> (Mcdns, Mcdns) {
     let first = Wanted::new(world).program(first).start();
-    world.until_endpoints("test/service-nginx", &ENDPOINTS);
+    // The versions may write different default TTLs.
+    wait_for("the DNSEndpoint is written", || world.host().read(kinds::DNS_ENDPOINT, "test/service-nginx"));
     (first, Wanted::new(world).program(second).start())
 }
 

@@ -63,6 +63,7 @@ fn an_upgrade_under_query_load_denies_no_name_at_any_moment() {
     second.replace(&new);
     second.until_ready();
     until_writes_end(&world, &providers, &first);
+    assert_eq!(count_writes(&providers), writes, "the old version still leads");
 
     // The new version leads, and the old one follows it.
     first.stop();
@@ -70,7 +71,12 @@ fn an_upgrade_under_query_load_denies_no_name_at_any_moment() {
     first.revive();
     first.until_ready();
     until_writes_end(&world, &providers, &second);
-    assert_eq!(count_writes(&providers), writes, "no default differs, so nothing is rewritten");
+    assert_defaults(&providers.contents());
+    for content in providers.contents() {
+        assert_eq!(content.names(), names);
+        assert_eq!(content.ttl(GLOBAL), Some(60), "the default TTL of a record object has fallen");
+    }
+    let writes = count_writes(&providers);
 
     // Another replica of the new version takes over.
     first.stop();
