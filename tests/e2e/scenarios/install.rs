@@ -171,7 +171,8 @@ fn change_immutable_fields(world: &World, helm: &Helm) {
     assert_eq!(service["spec"]["loadBalancerClass"], "example.com/balancer");
 
     let larger = format!("{class},state.size=2Gi");
-    helm.refuses(&["--set", &larger], "updates to statefulset spec");
+    // The rest of the message differs between versions of Kubernetes.
+    helm.refuses(&["--set", &larger], r#"StatefulSet.apps "upgraded" is invalid"#);
     kubectl(world, "delete statefulset upgraded --cascade=orphan --namespace default --wait=false");
     // What the garbage collector does once it has orphaned the pods; there is none here.
     world.host().patch(STATEFUL_SET, "default/upgraded", "", &json!({"metadata": {"finalizers": null}}));
