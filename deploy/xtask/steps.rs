@@ -65,7 +65,7 @@ pub(crate) enum Step {
     Simulation,
     /// Run the load tests, one at a time.
     Stress,
-    /// Run the end-to-end tests on the newest Kubernetes, with full-length outages and an upgrade from the last release.
+    /// Run the end-to-end tests on the newest Kubernetes, with long outages and an upgrade from the last release.
     E2e,
     /// Simulate regional outages and network partitions between linked sites, in network namespaces.
     Sites,
