@@ -500,7 +500,7 @@ fn every_page_works_with_200_clusters() {
         "200",
         &[
             ("overview", "/", "Draining"),
-            ("cluster", &format!("/ui/cluster?name={}", field(90, "name")), "LoweringTTL"),
+            ("cluster", &format!("/ui/cluster?name={}", field(90, "name")), "over 10m"),
             ("names", "/ui/names?q=galactic&offset=50", "51–100 of 120"),
             ("name", &format!("/ui/name?name={}", federation.global_name(0)), "196 other clusters"),
             ("what-if", &format!("/ui/what-if?region={}", field(0, "region")), "Moves"),
