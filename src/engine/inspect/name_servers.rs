@@ -75,10 +75,13 @@ impl Inspector<'_> {
         let help = if is_unused {
             "a published zone needs none; set serve.advertise only if you delegate it to mcdns".to_owned()
         } else if name.is_at_or_below(&zone.apex) {
-            "write the server's IP address there, or set serve.advertise".to_owned()
+            "write the server's IP address in the Domain's nameServer, or set serve.advertise".to_owned()
         } else {
             // `serve.advertise` applies only to name servers inside the zone that they serve.
-            format!("give it an address in {}, or write its IP address there", zones.list[holder].apex)
+            format!(
+                "give it an address in {}, or write its IP address in the Domain's nameServer",
+                zones.list[holder].apex
+            )
         };
         let key = ObjectKey::host(ResourceKind::Domain, &self.facts.options().system_namespace, &domain.name);
         let message = format!("the name server {name} of {} has no address", zone.apex);

@@ -132,7 +132,10 @@ fn the_help_for_a_server_without_an_address_depends_on_whose_zone_it_is_in() {
         finding.help.as_deref().expect("help").to_owned()
     };
     assert!(help("ns1.a.test of a.test").ends_with("or set serve.advertise"));
-    assert_eq!(help("dns.a.test of b.test"), "give it an address in a.test, or write its IP address there");
+    assert_eq!(
+        help("dns.a.test of b.test"),
+        "give it an address in a.test, or write its IP address in the Domain's nameServer"
+    );
 }
 
 #[test]
