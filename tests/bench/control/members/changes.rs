@@ -30,6 +30,8 @@ struct Pending<'a, 'fleet> {
 /// change was answered.
 pub(super) fn time(slices: &mut [Slice<'_>], asker: &mut Asker, rate: u32, seconds: u32) -> anyhow::Result<Vec<f64>> {
     let total = rate * seconds;
+    // A cluster that recovers for the second time is held down, and that wait would count as a delay.
+    ensure!(usize::try_from(total)? <= 2 * slices.len(), "{total} changes would make some of the slices flap");
     let start = Instant::now();
     let mut idle: VecDeque<_> = slices.iter_mut().collect();
     let mut pending = VecDeque::new();

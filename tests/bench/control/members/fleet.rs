@@ -17,7 +17,7 @@ use super::{
 use crate::control::{federation::Served, served::shape};
 
 /// How many EndpointSlices of each member change.
-const CHANGING: usize = 4;
+const CHANGING: usize = 8;
 
 /// How large a fleet is.
 #[derive(Clone, Copy)]
