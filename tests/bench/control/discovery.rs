@@ -14,7 +14,7 @@ use super::{
     cases::{self, Case, Rows},
     federation::{START, Served},
     leader::Leader,
-    served::{restless, shape},
+    served::{restless_among, shape},
 };
 use crate::{Setup, question::Asker, report::Report, statistics::quantile};
 
@@ -25,8 +25,8 @@ const RESIDENT: Option<f64> = Some(250.0);
 const PEAK: Option<f64> = Some(400.0);
 /// How many Nodes join, one at a time.
 const NODES: u32 = 2;
-/// How often each of the chosen slices changes.
-const ROUNDS: u32 = 4;
+/// How many slices become unready, and then ready again.
+const SLICES: u32 = 80;
 /// The pause between two queries for a name that is about to change.
 const PAUSE: Duration = Duration::from_micros(50);
 /// The pause between an answer and the next change, so that each change is measured alone.
@@ -75,9 +75,10 @@ fn memory(leader: &Leader, when: &str, rows: &mut Rows<'_>) -> anyhow::Result<()
 /// Measures the time from storing an EndpointSlice in a member to the changed answer. This includes encoding the watch
 /// event, TLS and the query.
 fn latency(leader: &Leader, rows: &mut Rows<'_>) -> anyhow::Result<()> {
-    let (mut slices, mut times) = (restless(&leader.served, leader.served.federation.shape())?, Vec::new());
+    let mut slices = restless_among(&leader.served, leader.served.federation.shape(), SLICES)?;
+    let mut times = Vec::new();
     let mut asker = Asker::new(leader.started.address, Duration::from_millis(100))?;
-    for _ in 0..ROUNDS {
+    for _ in 0..2 {
         for slice in &mut slices {
             thread::sleep(REST);
             let start = Instant::now();

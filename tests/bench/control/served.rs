@@ -38,6 +38,8 @@ const WRITES: f64 = 10.0;
 const QUESTIONS: u32 = 2_000;
 /// The name prefix of the server's UDP threads. A number follows it.
 const THREADS: &str = "udp-";
+/// The first of the addresses that load balancers move to (RFC 2544).
+const SPARE: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
 
 /// Services with two endpoints in each of 4 of 20 members.
 pub(super) const fn shape(records: u32) -> Shape {
@@ -84,7 +86,7 @@ fn rest(served: &Served, server: &Server, report: &mut Report) -> anyhow::Result
 /// Idle and busy phases alternate, so that other load on the machine affects both equally.
 fn change(served: &Served, changing: &Answering, still: &Answering, report: &mut Report) -> anyhow::Result<()> {
     let writes = served.writes().len();
-    let mut slices = restless(served, SHAPE)?;
+    let mut slices = restless_among(served, SHAPE, RESTLESS)?;
     let rounds = (0..ROUNDS)
         .map(|_| Round::measure(served, changing, still, &mut slices))
         .collect::<anyhow::Result<Vec<Round>>>()?;
@@ -259,40 +261,59 @@ impl Costs {
     }
 }
 
-/// An EndpointSlice that the benchmark toggles, with its DNS name and that name's addresses in both states.
+/// A Service in one member that the benchmark changes, with its EndpointSlice and its DNS name.
 pub(super) struct Restless {
-    /// The member that has the slice.
+    /// The member that has the Service.
     pub(super) server: ApiServer,
+    service: Value,
     slice: Value,
     name: String,
-    with: Vec<Ipv4Addr>,
-    without: Vec<Ipv4Addr>,
-    pub(super) ready: bool,
+    /// The name's addresses in the other members.
+    others: Vec<Ipv4Addr>,
+    /// The first address of its load balancer, and the one that it moves to.
+    addresses: [Ipv4Addr; 2],
+    is_ready: bool,
+    pub(super) is_moved: bool,
 }
 
 impl Restless {
-    /// Makes all endpoints of the slice unready, or ready again.
+    /// Makes all endpoints of the slice unready, or ready again. A second recovery within minutes is held down, so use
+    /// [`Restless::move_address`] for repeated changes.
     pub(super) fn toggle(&mut self) {
-        self.ready = !self.ready;
+        self.is_ready = !self.is_ready;
         for endpoint in self.slice["endpoints"].as_array_mut().into_iter().flatten() {
-            endpoint["conditions"]["ready"] = json!(self.ready);
+            endpoint["conditions"]["ready"] = json!(self.is_ready);
         }
         self.server.put(self.slice.clone());
     }
 
+    /// Gives the load balancer its other address.
+    pub(super) fn move_address(&mut self) {
+        self.is_moved = !self.is_moved;
+        self.service["status"]["loadBalancer"]["ingress"][0]["ip"] = json!(self.address());
+        self.server.put(self.service.clone());
+    }
+
     /// Returns the DNS name, and the addresses that it must have now.
     pub(super) fn wanted(&self) -> (String, Vec<Ipv4Addr>) {
-        (self.name.clone(), if self.ready { self.with.clone() } else { self.without.clone() })
+        let mut addresses = self.others.clone();
+        addresses.extend(self.is_ready.then(|| self.address()));
+        addresses.sort_unstable();
+        (self.name.clone(), addresses)
+    }
+
+    fn address(&self) -> Ipv4Addr {
+        self.addresses[usize::from(self.is_moved)]
     }
 }
 
-/// Toggles the slices in turn until `stop` is set. Returns the addresses that each name must then have.
+/// Moves the addresses in turn until `stop` is set. Returns the addresses that each name must then have.
 pub(super) fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64) -> Vec<(String, Vec<Ipv4Addr>)> {
     let begin = Instant::now();
     let mut next = 0;
     while !stop.load(Ordering::Relaxed) {
         let index = next as usize % slices.len();
-        slices[index].toggle();
+        slices[index].move_address();
         next += 1;
         made.fetch_add(1, Ordering::Relaxed);
         let due = begin + Duration::from_secs(1) * next / RATE;
@@ -301,12 +322,7 @@ pub(super) fn flip(slices: &mut [Restless], stop: &AtomicBool, made: &AtomicU64)
     slices.iter().map(Restless::wanted).collect()
 }
 
-/// Picks one EndpointSlice for each of [`RESTLESS`] records, in different members.
-pub(super) fn restless(served: &Served, shape: Shape) -> anyhow::Result<Vec<Restless>> {
-    restless_among(served, shape, RESTLESS)
-}
-
-/// Picks one EndpointSlice for each of `count` evenly spaced records, starting with the first.
+/// Picks one Service for each of `count` evenly spaced records, starting with the first.
 pub(super) fn restless_among(served: &Served, shape: Shape, count: u32) -> anyhow::Result<Vec<Restless>> {
     let mut found = Vec::new();
     for number in 0..count {
@@ -318,13 +334,14 @@ pub(super) fn restless_among(served: &Served, shape: Shape, count: u32) -> anyho
             let slice = server.object("endpointslices", namespace, &format!("{service}-abc12"))?;
             let service = server.object("services", namespace, service)?;
             let ip = service["status"]["loadBalancer"]["ingress"][0]["ip"].as_str()?.parse().ok()?;
-            Some((server.clone(), slice, ip))
+            Some((server.clone(), service, slice, ip))
         };
-        let hit: Option<(ApiServer, Value, Ipv4Addr)> = served.members.values().find_map(in_member);
-        let (server, slice, ip) = hit.with_context(|| format!("{service} is in no member"))?;
-        let with = served.federation.addresses(record);
-        let without = with.iter().copied().filter(|address| *address != ip).collect();
-        found.push(Restless { server, slice, name, with, without, ready: true });
+        let hit: Option<(ApiServer, Value, Value, Ipv4Addr)> = served.members.values().find_map(in_member);
+        let (server, service, slice, ip) = hit.with_context(|| format!("{service} is in no member"))?;
+        let mut others = served.federation.addresses(record);
+        others.retain(|address| *address != ip);
+        let addresses = [ip, Ipv4Addr::from_bits(SPARE.to_bits() + number)];
+        found.push(Restless { server, service, slice, name, others, addresses, is_ready: true, is_moved: false });
     }
     Ok(found)
 }
@@ -334,10 +351,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slice_that_flips_takes_its_cluster_out_and_back() {
+    fn a_service_that_flips_has_the_address_that_is_wanted() {
         let shape = Shape { clusters: 4, regions: 2, records: RESTLESS, endpoints: 400, ..SHAPE };
         let served = Served::new(shape).expect("it is served");
-        let mut slices = restless(&served, shape).expect("slices");
+        let mut slices = restless_among(&served, shape, RESTLESS).expect("slices");
         let (stop, made) = (AtomicBool::new(false), AtomicU64::new(0));
         let last = thread::scope(|scope| {
             let flipping = scope.spawn(|| flip(&mut slices, &stop, &made));
@@ -349,10 +366,12 @@ mod tests {
         });
         assert_eq!(last.len(), RESTLESS as usize);
         for (slice, (_, wanted)) in slices.iter().zip(&last) {
-            let metadata = &slice.slice["metadata"];
+            let metadata = &slice.service["metadata"];
             let text = |key: &str| metadata[key].as_str().expect("a name").to_owned();
-            let stored = slice.server.object("endpointslices", &text("namespace"), &text("name")).expect("a slice");
-            assert_eq!(stored["endpoints"][0]["conditions"]["ready"], json!(wanted.len() == 4));
+            let stored = slice.server.object("services", &text("namespace"), &text("name")).expect("a Service");
+            let address = stored["status"]["loadBalancer"]["ingress"][0]["ip"].as_str().expect("an address");
+            assert_eq!(wanted.len(), 4);
+            assert!(wanted.contains(&address.parse().expect("an address")), "{address} is not in {wanted:?}");
         }
     }
 }

@@ -86,7 +86,7 @@ fn single_changes(slices: &mut [Restless], asker: &mut Asker) -> anyhow::Result<
 
 /// Returns the report writes per second during steady changes, and the seconds until the last changes were answered.
 ///
-/// All slices are ready again afterwards.
+/// All Services have their first address again afterwards.
 fn under_load(
     served: &Served,
     slices: &mut [Restless],
@@ -113,7 +113,7 @@ fn under_load(
         anyhow::Ok(start.elapsed().as_secs_f64())
     };
     let behind = until_answered(slices)?;
-    slices.iter_mut().filter(|slice| !slice.ready).for_each(Restless::toggle);
+    slices.iter_mut().filter(|slice| slice.is_moved).for_each(Restless::move_address);
     until_answered(slices)?;
     // Until the DNSEndpoints are written, the leader would take processor time from the next measurement.
     served.until_quiet_since(Instant::now())?;

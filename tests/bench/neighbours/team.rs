@@ -21,7 +21,7 @@ use crate::{question::Asker, statistics::quantile};
 pub(super) const NAME: &str = "web.shop.galactic.svc.example.com";
 /// A failover that takes this long counts as missing.
 pub(super) const DEADLINE: Duration = Duration::from_secs(45);
-/// The time between two failovers, so that no write rate limit delays the second.
+/// The time between two changes, so that no write rate limit delays the second.
 const REST: Duration = Duration::from_millis(300);
 const POLL: Duration = Duration::from_millis(5);
 /// The last octet of the team's address at each site.
@@ -64,15 +64,16 @@ pub(super) fn set_ready(sites: &Sites, is_ready: bool) {
     sites["ohio"].api().apply(kinds::ENDPOINT_SLICE, &slice);
 }
 
-/// Makes the Pod in Ohio unready and then ready again. Returns the seconds that the slower change took at the slower
-/// site.
-pub(super) fn fail_and_recover(sites: &Sites) -> anyhow::Result<f64> {
+/// Gives the team another address in Ohio, and then its own again. Returns the seconds that the slower change took at
+/// the slower site. Repeated failures of its Pod would be held down instead.
+pub(super) fn move_and_return(sites: &Sites) -> anyhow::Result<f64> {
+    let [ohio, tokyo] = addresses();
     let mut slowest = 0.0_f64;
-    for (is_ready, wanted) in [(false, &addresses()[1..]), (true, &addresses()[..])] {
+    for address in [load_balancer(1, HOST - 1), ohio] {
         thread::sleep(REST);
         let start = Instant::now();
-        set_ready(sites, is_ready);
-        slowest = slowest.max(until_served(sites, wanted, start)?);
+        sites["ohio"].api().balance(kinds::SERVICE, "shop/web", &[&address.to_string()]);
+        slowest = slowest.max(until_served(sites, &[address, tokyo], start)?);
     }
     Ok(slowest)
 }

@@ -20,7 +20,7 @@ use super::{
     team::{self, DEADLINE},
 };
 
-/// How long the team keeps failing over after the neighbour's last write.
+/// How long the team keeps moving after the neighbour's last write.
 const AFTERMATH: Duration = Duration::from_secs(8);
 /// The time in which the neighbour's probes start, or Route 53's bucket of changes refills.
 const SETTLING: Duration = Duration::from_secs(15);
@@ -53,9 +53,9 @@ fn create_ingress(sites: &Sites, hosts: &[String], addresses: &[String]) {
     balance(sites, addresses);
 }
 
-/// Fails the team over repeatedly while the neighbour works.
+/// Moves the team to another address repeatedly while the neighbour works.
 fn during(sites: &Sites, work: impl FnOnce() + Send) -> anyhow::Result<Times> {
-    let alone = team::median(|| team::fail_and_recover(sites))?;
+    let alone = team::median(|| team::move_and_return(sites))?;
     thread::scope(|scope| {
         let neighbour = scope.spawn(|| {
             work();
@@ -63,7 +63,7 @@ fn during(sites: &Sites, work: impl FnOnce() + Send) -> anyhow::Result<Times> {
         });
         let mut beside = 0.0_f64;
         while !neighbour.is_finished() {
-            beside = beside.max(team::fail_and_recover(sites)?);
+            beside = beside.max(team::move_and_return(sites)?);
         }
         Ok(Times { alone, beside })
     })

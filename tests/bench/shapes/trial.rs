@@ -1,4 +1,4 @@
-//! One server, to which a namespace adds its objects. Afterwards, the Service of another namespace fails over and back.
+//! One server, to which a namespace adds its objects. Afterwards, the Services of another namespace fail over and back.
 
 use std::{
     fs,
@@ -16,8 +16,9 @@ use support::free_address;
 use super::objects::{Input, annotated_service};
 use crate::{directory::run_arguments, process::Server, question::Asker, statistics::median};
 
-const NAME: &str = "web.example.com";
-/// The members, each with the address of the Service that fails over.
+/// Each fails over once, because a second recovery would be held down.
+const SERVICES: [&str; 3] = ["web", "api", "cart"];
+/// The members, each with the address of these Services.
 const MEMBERS: [(&str, Ipv4Addr); 2] = [("ohio", Ipv4Addr::new(52, 1, 0, 1)), ("tokyo", Ipv4Addr::new(52, 2, 0, 1))];
 const SETTINGS: &str =
     "{version: 1, selfCheck: {interval: 0s}, sources: {discovery: {domain: galactic, from: [annotations]}}}";
@@ -27,7 +28,6 @@ const POLL: Duration = Duration::from_millis(2);
 const REST: Duration = Duration::from_millis(400);
 /// A server that uses less CPU time during [`REST`] is idle.
 const IDLE_SECONDS: f64 = 0.01;
-const FAILOVERS: usize = 3;
 
 /// What one server has needed.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub(super) fn run(program: &Path, input: &Input) -> anyhow::Result<Cost> {
     let mut server = Server::start(program, &arguments, address, None, &log)?;
     let mut asker = Asker::new(address, Duration::from_millis(100))?;
     let addresses = MEMBERS.map(|(_, address)| address);
-    let started = asker.until(NAME, &addresses, Instant::now(), DEADLINE, POLL);
+    let started = asker.until(&host_name(SERVICES[0]), &addresses, Instant::now(), DEADLINE, POLL);
     server.check(&log)?;
     started?;
 
@@ -73,12 +73,12 @@ pub(super) fn run(program: &Path, input: &Input) -> anyhow::Result<Cost> {
     let processor_seconds = processor_time_when_idle(&server)?;
 
     let mut delays = Vec::new();
-    for _ in 0..FAILOVERS {
+    for service in SERVICES {
         for (is_ready, wanted) in [(false, &addresses[1..]), (true, &addresses[..])] {
             sleep(REST);
             let start = Instant::now();
-            federation.set_ready("ohio", is_ready)?;
-            delays.push(asker.until(NAME, wanted, start, DEADLINE, POLL)?.as_secs_f64() * 1e3);
+            federation.set_ready("ohio", service, is_ready)?;
+            delays.push(asker.until(&host_name(service), wanted, start, DEADLINE, POLL)?.as_secs_f64() * 1e3);
         }
     }
     Ok(Cost {
@@ -87,6 +87,10 @@ pub(super) fn run(program: &Path, input: &Input) -> anyhow::Result<Cost> {
         failover_milliseconds: median(&delays).context("nothing was measured")?,
         log_bytes: fs::metadata(&log)?.len(),
     })
+}
+
+fn host_name(service: &str) -> String {
+    format!("{service}.example.com")
 }
 
 fn processor_time_when_idle(server: &Server) -> anyhow::Result<f64> {
@@ -110,7 +114,7 @@ struct Federation {
 }
 
 impl Federation {
-    /// Writes the Domain, the members and the Service that fails over.
+    /// Writes the Domain, the members and the Services that fail over.
     fn create(folder: &Path) -> anyhow::Result<Self> {
         let federation = Self { directory: folder.join("federation"), draft: folder.join("draft") };
         fs::create_dir_all(federation.directory.join("host"))?;
@@ -122,16 +126,20 @@ impl Federation {
                 "metadata": {"name": member, "namespace": "kube-federation-system"},
                 "status": {"region": member, "zones": ["a"], "conditions": [{"type": "Ready", "status": "True"}]}}));
             fs::create_dir_all(federation.directory.join("members").join(member))?;
-            let service = annotated_service("shop/web", &address.to_string(), &[("hostname", NAME)]);
-            federation.write(&format!("members/{member}/service.json"), &[service])?;
-            federation.set_ready(member, true)?;
+            for name in SERVICES {
+                let annotations = [("hostname", &*host_name(name))];
+                let service = annotated_service(&format!("shop/{name}"), &address.to_string(), &annotations);
+                federation.write(&format!("members/{member}/{name}-service.json"), &[service])?;
+                federation.set_ready(member, name, true)?;
+            }
         }
         federation.write("host/federation.json", &host)?;
         Ok(federation)
     }
 
-    fn set_ready(&self, member: &str, is_ready: bool) -> anyhow::Result<()> {
-        self.write(&format!("members/{member}/slice.json"), &[slice("shop/web", &["10.0.0.1"], is_ready)])
+    fn set_ready(&self, member: &str, service: &str, is_ready: bool) -> anyhow::Result<()> {
+        let slice = slice(&format!("shop/{service}"), &["10.0.0.1"], is_ready);
+        self.write(&format!("members/{member}/{service}-slice.json"), &[slice])
     }
 
     fn write(&self, path: &str, objects: &[Value]) -> anyhow::Result<()> {
