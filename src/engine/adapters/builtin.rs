@@ -158,6 +158,9 @@ pub(super) fn ingress(view: &mut View<'_>, ingress: &IngressFact) {
         path.is_challenge = rule.is_none() && ingress.backends.get(&host).is_some_and(|one| one.is_challenge);
         let (backends, is_idle_canary) = counted.entry((rule, path.is_challenge)).or_insert_with(|| {
             let written = ingress.backends_of(&host);
+            if rule.is_some_and(String::is_empty) {
+                report_kept_by_default(view, cluster, ingress, &host, &written);
+            }
             (count(view, cluster, &written), written.is_idle_canary)
         });
         export.endpoints = backends.total();
@@ -206,6 +209,29 @@ fn count(view: &mut View<'_>, cluster: &ClusterName, written: &HostBackends) -> 
         }
     }
     backends
+}
+
+/// Reports a host without a rule if only the default backend is ready. That may be its application. It may also be an
+/// error page, while the requests come through a CNAME or a CDN and carry the host of a rule.
+fn report_kept_by_default(
+    view: &mut View<'_>,
+    cluster: &ClusterName,
+    ingress: &IngressFact,
+    host: &str,
+    default: &HostBackends,
+) {
+    let mut has_ready = |name: &str| {
+        let slices = view.slices(&view.key.scope, &NamespacedName::new(&view.key.namespace, name));
+        slices.iter().map(|slice| slice.ready > 0).max()
+    };
+    let others = ingress.backends.values().flat_map(|rule| rule.services.difference(&default.services));
+    let are_others_down = others.filter_map(|name| has_ready(name)).max() == Some(false);
+    if are_others_down && default.services.iter().any(|name| has_ready(name) == Some(true)) {
+        let message =
+            format!("{} cannot fail over from {cluster}, where only the default backend is ready", shorten(host));
+        let finding = Finding::new(Reason::CannotFailOver, message).with_severity(Severity::Info);
+        view.report(finding.field("spec.defaultBackend").help("if it should, give the host a rule for the path /"));
+    }
 }
 
 /// Reports a Service whose type gives it no address outside its cluster. A Service of type `LoadBalancer` is not

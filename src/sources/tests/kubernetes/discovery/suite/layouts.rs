@@ -134,20 +134,20 @@ pub(super) fn labelled_ingresses() -> Vec<Layout> {
 
 pub(super) fn annotated_ingresses() -> Vec<Layout> {
     let host_cases = [RULE_HOSTS, TLS_HOSTS, ANNOTATION_HOSTS].concat();
-    [combine(&[INGRESS], &host_cases, &[INGRESS_BACKENDS, MEMBER_BACKENDS].concat()), ambiguous_ingresses()].concat()
+    let beside_error_page = "rules: [{host: www.example.com, http: {paths: [{path: /shop, backend: BACKEND}]}}],
+        defaultBackend: {service: {name: retired}}";
+    [
+        combine(&[INGRESS], &host_cases, &[INGRESS_BACKENDS, MEMBER_BACKENDS].concat()),
+        combine(&[INGRESS], &[(beside_error_page, "", &[WWW])], &[("{service: {name: web}}", "", "")]),
+        ambiguous_ingresses(),
+    ]
+    .concat()
 }
 
 /// Ingresses that do not show whether `web` gets the requests for a name. `retired` is an error page or a proxy here.
 fn ambiguous_ingresses() -> Vec<Layout> {
-    let default: &[HostCase] = &[
-        ("rules: [{host: www.example.com, PATHS}], defaultBackend: {service: {name: retired}}", HOSTNAME, &[ORIGIN]),
-        (
-            "rules: [{host: www.example.com, http: {paths: [{path: /shop, backend: BACKEND}]}}],
-             defaultBackend: {service: {name: retired}}",
-            "",
-            &[WWW],
-        ),
-    ];
+    let default: &[HostCase] =
+        &[("rules: [{host: www.example.com, PATHS}], defaultBackend: {service: {name: retired}}", HOSTNAME, &[ORIGIN])];
     let proxy = "{apiVersion: v1, kind: Service, metadata: {name: retired, namespace: shop},
         spec: {clusterIP: 10.96.0.1, ports: [{port: 80}]}}";
     let chain = |host: &str, address: &str, why| {
