@@ -67,6 +67,11 @@ impl Sibling {
         self.change.is_some_and(|change| standing(change.before) < standing(self.phase))
     }
 
+    /// Whether this member has just returned, and the other may be about to follow.
+    fn awaits(&self, other: &Self) -> bool {
+        self.has_just_returned() && other.is_out() && !other.has_left_after(self)
+    }
+
     /// Whether this member was still Ready when the other last changed.
     fn has_left_after(&self, other: &Self) -> bool {
         let changes = self.change.zip(other.change);
@@ -98,8 +103,9 @@ pub fn phases_together(siblings: &[Sibling]) -> Vec<ClusterPhase> {
     let none_has_been_up = !siblings.iter().any(Sibling::has_been_up);
     let mut phases: Vec<_> = siblings.iter().map(|one| one.phase).collect();
     for (one, phase) in siblings.iter().zip(&mut phases).filter(|(one, _)| one.has_just_returned()) {
-        let is_awaited = |other: &Sibling| !std::ptr::eq(other, one) && other.is_out() && !other.has_left_after(one);
-        if none_has_been_up && siblings.iter().any(is_awaited) {
+        let mut others = siblings.iter().filter(|other| !std::ptr::eq(*other, one));
+        // A member that is only half back must not overtake those that wait for it.
+        if none_has_been_up && others.any(|other| one.awaits(other) || other.awaits(one)) {
             *phase = one.previous_phase();
         }
     }

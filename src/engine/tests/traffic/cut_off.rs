@@ -175,6 +175,13 @@ fn a_member_that_has_just_left_is_not_preferred_to_those_that_have_just_returned
     assert_eq!(changes.len(), 1, "{changes:?}");
 }
 
+#[test]
+fn a_member_whose_check_still_fails_is_not_preferred_to_those_that_wait_for_it() {
+    let setup = Setup { has_member_checks: true, has_health_check: false, failover: 0, offsets: [0, 0, 4] };
+    let changes = Server::new(setup).run(&[120..315, 120..315, 120..315]);
+    assert_eq!(changes.len(), 1, "{changes:?}");
+}
+
 #[rstest]
 #[case::without_a_check(false, false, 93)]
 #[case::with_a_member_check(true, false, 10)]
