@@ -17,7 +17,7 @@ use mcdns_model::{
     steering::{ClusterTarget, LoadBalancer, Target},
     traffic::{
         AddedField, AddressVerdict, CheckPolicy, ClientRule, Decider, Decision, Drain, Family, HealthView, Outage,
-        Policy, PoolDecision, ReadyEndpoints, Removal, Weights,
+        Policy, Pool, PoolDecision, ReadyEndpoints, Removal, Weights,
     },
 };
 use mcdns_plan::WantedName;
@@ -176,10 +176,16 @@ impl AudienceResult {
         }
         let answering: Vec<_> = decision.families.iter().filter(|family| family.has_answer()).collect();
         let is_answered = |address: &IpAddr| answering.iter().any(|family| family.family.contains(*address));
-        for (pool, decided) in self.pools.iter().zip(&decision.pools) {
+        let pools = self.pools.iter().zip(&decision.pools);
+        let rank_of = |(pool, decided): (&Pool, &PoolDecision)| {
             // A pool without endpoints would have a weight if it were healthy.
             let is_weightless = pool.weight == 0 && self.policy.weights != Some(Weights::ReadyEndpoints);
-            let rank = 2 * decided.tier + usize::from(is_weightless);
+            2 * decided.tier + usize::from(is_weightless)
+        };
+        for (pool, decided) in pools.clone() {
+            // The successor of a primary is no standby.
+            let replaced = pools.clone().filter(|(old, _)| pool.predecessors.contains(&old.name) && old.is_present());
+            let rank = replaced.map(rank_of).fold(rank_of((pool, decided)), usize::min);
             if decided.outage.is_none() || rank <= active_rank {
                 continue;
             }

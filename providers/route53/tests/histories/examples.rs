@@ -576,3 +576,14 @@ async fn each_step_of_a_drain_keeps_the_standby_and_target_health() {
         assert!(answers.unattended.values().all(|after| after.ipv4.contains(&(2, 0))), "{answers:?}");
     }
 }
+
+#[tokio::test]
+async fn a_failing_successor_without_ipv6_leaves_the_name_its_health_checks() {
+    let objects = [Shape::DualStackAwsHost, Shape::AwsHost, Shape::AwsHost].map(|shape| (shape, Routing::None));
+    let name = Name { policy: Some(Steering::Weights), has_check: true, ..name_of(&objects) };
+    let mut world = World::start(Setup { evaluates_target_health: false, ..MANAGED }, vec![name]).await;
+    world.pass(Event::Replace(0, 2, Some(0))).await;
+    world.edit(Edit::Passes(2, false)).await;
+    let answers = &world.observe()[0].answers[0];
+    assert_eq!(answers.unattended[&(0, 0)].ipv4, [(1, 0)].into(), "{answers:?}");
+}

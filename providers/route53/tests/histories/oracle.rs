@@ -123,6 +123,14 @@ impl Judge {
             .is_some_and(|(old, new, _)| new.0 == cluster && now.routing(old.1).kind() != now.routing(new.1).kind())
     }
 
+    /// replace-cluster.md: if Route 53 takes a third cluster out, it "divides that share by the weights that remain".
+    /// That keeps the step if the old and the new cluster have the same weight.
+    fn shares_failed_set(now: &Situation<'_>, seen: &Seen) -> bool {
+        let Some((old, new, _)) = now.replacement() else { return false };
+        let weights_differ = now.routing(old.1) != now.routing(new.1) || now.name.policy == Some(Steering::Weights);
+        weights_differ && seen.published.iter().any(|target| now.is_dead(*target))
+    }
+
     /// publishing.md: "Route 53 deletes a name 30 seconds after it has lost its last address."
     fn is_deleted(now: &Situation<'_>) -> bool {
         now.name.all().next().is_none()
@@ -169,7 +177,7 @@ impl Judge {
             if self.is_misplaced(now, country, answers) {
                 return broken("PLACED");
             }
-            if Self::is_off_its_step(now, country, answers) {
+            if Self::is_off_its_step(now, country, answers) && !Self::shares_failed_set(now, seen) {
                 return broken("REPLACED");
             }
         }
