@@ -76,7 +76,11 @@ proptest! {
         let spec = Policy { health_check: checked().health_check.filter(|_| has_check), ..tiered() };
         let mut federation = federation(THREE, vec![keeping(spec)]);
         for (step, states) in (1..).zip(steps) {
-            set(&mut federation, &states.iter().map(|(state, _)| *state).collect::<Vec<_>>().join(" "));
+            let words = states.iter().map(|(state, _)| *state).collect::<Vec<_>>().join(" ");
+            set(&mut federation, &words);
+            // A pool that was held down is probed only from the end of that time, and needs a result then.
+            federation.wait_until(100 * step - 50);
+            set(&mut federation, &words);
             federation.wait_until(100 * step);
             let best = (0..3).min_by_key(|index| states[*index].1[usize::from(has_check)]).unwrap();
             prop_assert_eq!(federation.content(""), format!("A {}", best + 1));
