@@ -42,6 +42,8 @@ impl Evaluator<'_> {
             for ClusterPool { pool, .. } in pools.iter_mut() {
                 let counts = |address: &IpAddr| rules.check.is_none() || self.takes_short_cut(pool, *address);
                 pool.stopped = self.stopped_addresses(pool).into_iter().filter(counts).collect_btree();
+                let state = &self.facts.clusters().states[&pool.name];
+                pool.is_cluster_stopped = rules.check.is_none() && state.phase != state.standing(false).phase;
             }
         }
         let serves = |pool: &Pool| pool.exclusion.is_none() && !pool.backends.are_down();

@@ -491,7 +491,7 @@ impl FamilyDecision {
             decided.outage = decided.class.map(|class| match class {
                 _ if pool.backends.are_down() => Outage::Down,
                 Class::Unreadable => Outage::Unreachable,
-                _ if pool.fails_default_check() => Outage::Unreachable,
+                _ if pool.fails_default_check() || pool.is_cluster_stopped => Outage::Unreachable,
                 _ => Outage::Down,
             });
         }

@@ -20,6 +20,7 @@ use crate::{
 
 /// The addresses that one cluster, external target or record set contributes to a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Pool {
     /// The name of the cluster or external target. With record sets, several pools can have the same name.
     pub name: ClusterName,
@@ -49,6 +50,8 @@ pub struct Pool {
     pub web_ports: WebPorts,
     /// Its addresses that fail the default check.
     pub stopped: BTreeSet<IpAddr>,
+    /// Whether the default check has lowered `phase`, which the other load balancers of its cluster can cause.
+    pub is_cluster_stopped: bool,
     /// The clusters that it [replaces](super::Drain::replace).
     pub predecessors: Vec<ClusterName>,
     /// The index of its failover tier.
@@ -157,6 +160,7 @@ impl Pool {
             link: None,
             web_ports: WebPorts::default(),
             stopped: BTreeSet::new(),
+            is_cluster_stopped: false,
             predecessors: Vec::new(),
             tier: 0,
             weight: 1,

@@ -587,3 +587,13 @@ async fn a_failing_successor_without_ipv6_leaves_the_name_its_health_checks() {
     let answers = &world.observe()[0].answers[0];
     assert_eq!(answers.unattended[&(0, 0)].ipv4, [(1, 0)].into(), "{answers:?}");
 }
+
+#[tokio::test]
+async fn an_unreachable_standby_stays_although_the_load_balancers_of_other_names_have_stopped() {
+    let behind_cdn = name_of(&[(Shape::Cdn, Routing::Weight(100)), (Shape::Cdn, Routing::Weight(0))]);
+    let other = name_of(&[(Shape::Address, Routing::None); 2]);
+    let mut world = World::start(SETUP, vec![behind_cdn, other]).await;
+    world.pass(Event::Stopped(1, Some(Stop::Blocked))).await;
+    world.pass(Event::Unreachable(1, true)).await;
+    assert_eq!(world.observe()[0].published, [(0, 0), (1, 0)].into());
+}
