@@ -255,6 +255,11 @@ impl Object {
         Self { is_ready, failures: self.failures + u8::from(self.is_ready && !is_ready), ..self }
     }
 
+    /// request-path.md, "Crash loops": it may still be out after it has failed twice.
+    pub(super) fn may_be_held_down(&self) -> bool {
+        self.failures >= 2
+    }
+
     /// Whether the value of its routing annotation is invalid. Only AWS knows its regions, and any value turns on
     /// multivalue routing.
     pub(super) fn has_typo(&self) -> bool {

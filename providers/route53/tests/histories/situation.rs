@@ -37,11 +37,11 @@ impl Situation<'_> {
         is_ready && !is_dead && (object.passes || !self.name.has_check) && !self.clusters[cluster].is_cordoned
     }
 
-    /// Whether mcdns knows that an object works. One that has failed twice may be held down (request-path.md, "Crash loops").
+    /// Whether mcdns knows that an object works.
     pub(super) fn is_healthy(&self, cluster: usize, object: &Object) -> bool {
         let is_reached =
             !self.clusters[cluster].is_unreachable && self.clusters[cluster].stop_of(self.name, object).is_none();
-        self.works(cluster, object) && (self.name.has_check || is_reached) && object.failures < 2
+        self.works(cluster, object) && (self.name.has_check || is_reached) && !object.may_be_held_down()
     }
 
     pub(super) fn healthy(&self) -> impl Iterator<Item = (usize, &Object)> + Clone {
@@ -204,10 +204,13 @@ impl Situation<'_> {
             return Vec::new();
         }
         let is_kept = |(cluster, object): &(usize, &Object)| {
-            let is_taken_out = self.clusters[*cluster].is_cordoned || self.is_held_back(*cluster);
-            !is_taken_out
-                && self.ranks_last(*cluster, object)
-                && (self.works(*cluster, object) || self.is_checked(object))
+            // Without a successor, the drain of a replacement spares only a healthy object.
+            let is_replaced = self.clusters[*cluster].replacement.is_some_and(|(_, percent)| percent > 0);
+            let is_taken_out = self.clusters[*cluster].is_cordoned
+                || self.is_held_back(*cluster)
+                || is_replaced && !self.is_healthy(*cluster, object);
+            let is_up = self.works(*cluster, object) && !object.may_be_held_down();
+            !is_taken_out && self.ranks_last(*cluster, object) && (is_up || self.is_checked(object))
         };
         self.name.all().filter(is_kept).collect()
     }
