@@ -278,7 +278,9 @@ impl Judge {
         // publishing.md: "at once if another set gets a new target". A written target does when the last address leaves.
         let has_shape = |test: fn(Shape) -> bool| now.name.all().any(|(_, object)| test(object.shape));
         let is_resolved = has_shape(Shape::is_written_target) && has_shape(Shape::is_address);
-        self.steady_objects = (is_steady && !is_resolved).then_some(count);
+        // An object that has moved to the location of another has already given its own up.
+        let has_duplicate = seen.published.iter().any(|target| Self::is_deleted_location(now, *target));
+        self.steady_objects = (is_steady && !is_resolved && !has_duplicate).then_some(count);
         self.placed.clear();
         for ((country, _), answers) in CLIENTS.into_iter().zip(&seen.answers) {
             self.placed.extend(answers.ipv4.union(&answers.ipv6).map(|(cluster, _)| (country, *cluster)));
